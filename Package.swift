@@ -96,9 +96,9 @@ let product: [Target] = [
     module(
         "Sources/Control/Provisioning",
         [
-            "AdminAPI", "AdminClient", "ClusterModel", "Consensus", "Console", "DataDirectory", "Digests", "EventLoop", "JoinTokens",
-            "LocalDatabase", "Logging", "Maintenance", "MariaDBConnector", "NodeConfig", "MariaDBServer", "NodeLogging", "Replication", "SystemIO",
-            "TLS", "Telemetry",
+            "AdminAPI", "AdminClient", "BlockingClient", "ClusterModel", "Consensus", "Console", "DataDirectory", "Digests", "EventLoop",
+            "JoinTokens", "LocalDatabase", "Logging", "Maintenance", "MariaDBConnector", "MariaDBServer", "NodeConfig", "NodeLogging", "Replication",
+            "Restore", "SystemIO", "TLS", "Telemetry",
         ]),
     module("Sources/Control/Console", ["CEdit", "CSystem", "ClusterModel", "EventLoop", "StatementGate", "TLS", "TextProtocol"]),
     module(
@@ -111,7 +111,7 @@ let product: [Target] = [
         "Sources/Control/Monitoring",
         [
             "ClusterModel", "Consensus", "DataDirectory", "EventLoop", "LocalDatabase", "MariaDBServer", "NodeConfig", "NodeCore", "NodeLogging",
-            "PeerProtocol", "PeerTransport", "Replication", "SessionRuntime", "Telemetry",
+            "PeerProtocol", "PeerTransport", "Replication", "SessionRuntime", "SystemIO", "Telemetry",
         ]),
     module(
         "Sources/Control/ConsistencyCheck",
@@ -192,13 +192,17 @@ let product: [Target] = [
         ]),
     module(
         "Sources/MariaDB/Import",
-        ["AdminAPI", "BinlogFormat", "BlockingClient", "COpenSSL", "CSystem", "ClusterModel", "Digests", "LocalDatabase", "NodeConfig", "SystemIO"]),
-    module("Sources/MariaDB/BlockingClient", ["CMariaDB", "ClusterModel", "LocalDatabase"]),
+        [
+            "AdminAPI", "BinlogFormat", "BlockingClient", "COpenSSL", "CSystem", "ClusterModel", "Digests", "LocalDatabase", "NodeConfig",
+            "StatementGate", "SystemIO",
+        ]),
+    module("Sources/MariaDB/BlockingClient", ["CMariaDB", "ClusterModel", "LocalDatabase", "TableChecksums"]),
     module(
         "Sources/MariaDB/Restore",
         ["BackupRepository", "BinlogFormat", "BlockingClient", "CSystem", "ClusterModel", "Digests", "MariaDBServer", "StatementGate", "SystemIO"]),
     module(
-        "Sources/Storage/BackupRepository", ["BinlogFormat", "BlockingClient", "CCurl", "CZstd", "ClusterModel", "Digests", "NodeConfig", "SystemIO"]),
+        "Sources/Storage/BackupRepository",
+        ["BinlogFormat", "BlockingClient", "CCurl", "CZstd", "ClusterModel", "Digests", "NodeConfig", "StatementGate", "SystemIO"]),
     module(
         "Sources/Cluster/Backup",
         [
@@ -221,7 +225,7 @@ let product: [Target] = [
     module("Sources/Platform/Digests", ["COpenSSL", "CXXHash", "CZlib"]),
     module("Sources/Platform/EventLoop", ["CSystem", "HeapModule", "SystemIO"]),
     module("Sources/Platform/NodeConfig", ["ClusterModel", "SystemIO"]),
-    module("Sources/Platform/NodeLogging", ["CSystem", "EventLoop", "Logging", "SystemIO", "TextProtocol"]),
+    module("Sources/Platform/NodeLogging", ["CSystem", "ClusterModel", "EventLoop", "Logging", "SystemIO", "TextProtocol"]),
     module("Sources/Platform/SystemIO", ["CSystem"]),
     module("Sources/Platform/TLS", ["COpenSSL", "Digests", "EventLoop", "NodeConfig"]),
     .target(name: "CSystem", path: "Sources/Platform/C/CSystem"),
@@ -272,13 +276,19 @@ let testTargets: [Target] = [
         "Tests/AdministrationTests",
         ["AdminAPI", "ClusterModel", "JoinTokens", "Maintenance", "NodeConfig", "Provisioning", "SystemIO", "Telemetry", "TextProtocol"]),
     tests("Tests/ArchitectureTests", ["ClusterModel", "LocalDatabase", "Telemetry"]),
-    tests("Tests/BackupTests", ["BackupRepository", "BinlogFormat", "BlockingClient", "ClusterModel", "Digests", "NodeConfig"], exclude: ["Golden"]),
+    tests(
+        "Tests/BackupTests", ["BackupRepository", "BinlogFormat", "BlockingClient", "ClusterModel", "Digests", "NodeConfig", "StatementGate"],
+        exclude: ["Golden"]),
     tests("Tests/ImportTests", ["AdminAPI", "BlockingClient", "ClusterModel", "Digests", "Import"]),
     tests("Tests/BinlogFormatTests", ["BinlogFormat", "ClusterModel"], resources: [.copy("Golden")]),
     tests("Tests/CampaignTests", ["CampaignCore"]),
     tests("Tests/ClusterModelTests", ["ClusterModel"]),
     tests(
-        "Tests/ClusterTests", ["CMariaDB", "ClusterHarness", "ClusterModel", "Consensus", "Digests", "MySQLProtocol", "Replication", "TextProtocol"],
+        "Tests/ClusterTests",
+        [
+            "CMariaDB", "ClusterHarness", "ClusterModel", "Consensus", "Digests", "MySQLProtocol", "Replication",
+            "TextProtocol",
+        ],
         runs: ["ddbnode"]),
     tests(
         "Tests/CompatibilityTests",
@@ -333,6 +343,7 @@ let testTargets: [Target] = [
             "ReplicationLog", "Slave", "TestSupport",
         ]),
     tests("Tests/SnapshotsTests", ["ClusterModel", "EventLoop", "Replication", "ReplicationLog", "Snapshots", "TestSupport", "TextProtocol"]),
+    tests("Tests/SystemIOTests", ["SystemIO"]),
     tests("Tests/StatementGateTests", ["ClusterModel", "StatementGate"]),
     tests("Tests/SuiteTests", ["SuiteCore", "TableChecksums"]),
     tests("Tests/TLSTests", ["EventLoop", "TLS"]),

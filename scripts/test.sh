@@ -37,7 +37,7 @@ TEXT
 }
 
 pure='AdministrationTests|BackupTests|ImportTests|CompatibilityTests|ArchitectureTests|ClusterModelTests|StatementGateTests|SessionMachineTests|BinlogFormatTests|MySQLProtocolTests|TextProtocolTests|ReplicationTests|ConsensusTests|TableChecksumsTests|NodeConfigTests|ConsoleTests|LoadGeneratorTests|CampaignTests|SuiteTests|MySQLFrontEndTests|TLSTests|HTTPProtocolTests|TelemetryTests'
-database='DigestsTests|EventLoopTests|MariaDBServerTests|MariaDBConnectorTests|NodeLoggingTests|StorageTests|PeerTransportTests|SnapshotsTests|SlaveTests|MasterTests|SessionRuntimeTests|LocalDatabaseTests'
+database='SystemIOTests|DigestsTests|EventLoopTests|MariaDBServerTests|MariaDBConnectorTests|NodeLoggingTests|StorageTests|PeerTransportTests|SnapshotsTests|SlaveTests|MasterTests|SessionRuntimeTests|LocalDatabaseTests'
 long='Absences|AdminCommands|Aftermaths|Bootstrapping|BoundedFailover|ConsolesByFolder|Damages|Detours|Differential|Encryption|ExistingData|ExternalDatabasesFilled|Founding|Gaps|Guessing|HostileDrivers|LastStatements|Leaks|Limits|Losses|Manual|MemoryTables|Moves|Operators|OutcomesOfFaults|Plugins|Rebuilds|Repetition|Rights|Scripts|ServerSettings|SessionStates|SlowLinks|Snapshots|SnapshotsOfSlaves|StatementReplication|Strangers|Successions|Troubles|UnfitMasters|Verifying|Watches|Web|Witness'
 
 # Shell and Python files that are newer than these checks. scripts/lint-exempt.txt lists the older ones.

@@ -2,10 +2,10 @@ import AdminClient
 import ArgumentParser
 import BackupRepository
 import BlockingClient
-import CSystem
 import ClusterModel
 import Glibc
 import NodeConfig
+import Provisioning
 import Restore
 import SystemIO
 import Telemetry
@@ -92,15 +92,6 @@ private func absolutePath(ofDirectory path: String) throws(CommandFailure) -> St
     return resolved.map { String(cString: $0) } ?? path
 }
 
-/// Deletes a directory when this process ends, even by a signal. A detached shell waits until the process's end closes a pipe.
-private func removeAtExit(_ directory: String) {
-    var ends: [Int32] = [-1, -1]
-    guard ddb_pipe(&ends, 4096) == 0 else { return }
-    let script = #"exec >/dev/null 2>&1; read _; rm -rf -- "$0" || { sleep 1; rm -rf -- "$0"; }"#
-    _ = try? Subprocess(["setsid", "--fork", "sh", "-c", script, directory], input: ends[0]).wait()
-    close(ends[0])
-}
-
 extension RestoredDatabase {
     fileprivate var fields: [(String, JSONValueTree)] {
         [("history", .text(plan.history.id)), ("base", .text(plan.base.name)), ("position", .text("\(position)")), ("time", .text(time.text))]
@@ -109,7 +100,7 @@ extension RestoredDatabase {
 
 struct BackupCommand: ParsableCommand {
     static let configuration: CommandConfiguration = CommandConfiguration(
-        commandName: "backup", abstract: "Create, list and verify backups.", subcommands: [Create.self, List.self, Verify.self])
+        commandName: "backup", abstract: "Create, list and verify backups.", subcommands: [Create.self, List.self, Verify.self, RemoveScratch.self])
 
     struct Create: ParsableCommand {
         static let configuration: CommandConfiguration = CommandConfiguration(abstract: "Take a base backup now, from a slave if there is one.")
@@ -172,13 +163,42 @@ struct BackupCommand: ParsableCommand {
                 let parent = try absolutePath(ofDirectory: scratch ?? ProcessEnvironment.all["TMPDIR"] ?? "/var/tmp")
                 let plan = try RestorePlan(repository, target: .latest, history: history)
                 let work = "\(parent)/ddbnode-verify-\(History.makeID())"
-                removeAtExit(work)
+                RemoveScratch.arrange(for: work)
                 let (restored, count) = try RestoredDatabase.drill(
                     plan, work: work, program: self.repository.serverProgram, progress: terminal.progress)
                 terminal.result(
                     ["History \(plan.history.id) was restored to \(restored.position) (\(restored.time.text)), and its \(count) tables are sound."],
                     json: .object(restored.fields + [("tables", .number(count))]))
             }
+        }
+    }
+
+    /// The second process of `verify`, which deletes its directory even if a signal ends it.
+    struct RemoveScratch: ParsableCommand {
+        static let configuration: CommandConfiguration = CommandConfiguration(
+            abstract: "Delete a drill's directory when standard input ends.", shouldDisplay: false)
+        @Argument var directory: String
+
+        static func arrange(for directory: String) {
+            guard let pipe = try? PipeEnd.makePipe(bytes: 4096) else { return }
+            try? ChildProcess.startDetached(.thisProgram(["backup", "remove-scratch", "--", directory]), input: pipe.reading.descriptor)
+            pipe.reading.close()
+            // Only the end of this process closes the pipe.
+            _ = Unmanaged.passRetained(pipe.writing)
+        }
+
+        func validate() throws {
+            guard directory.split(separator: "/").last?.hasPrefix("ddbnode-verify-") == true else {
+                throw ValidationError("This is not the directory of a drill.")
+            }
+        }
+
+        func run() throws {
+            while readLine() != nil {}
+            guard (try? FileTree.remove(directory)) == nil else { return }
+            // The scratch server was still creating files.
+            SystemThread.pause(milliseconds: 1000)
+            try FileTree.remove(directory)
         }
     }
 }
@@ -201,7 +221,7 @@ struct RestoreCommand: ParsableCommand {
             }
             let restored = try RestoredDatabase(plan, work: data + "/restoring", program: self.repository.serverProgram, progress: terminal.progress)
             try restored.install(inDataDirectory: data)
-            if geteuid() == 0, getpwnam("ddbnode") != nil { Subprocess.run(["chown", "-R", "ddbnode:", "--", data], seconds: 3600) }
+            if let owner = SystemService.owner { try? FileTree.changeOwner(of: data, user: owner.user, group: owner.group) }
             let options =
                 plan.base.serverOptions.isEmpty ? [] : ["The cluster had these database.options: \(plan.base.serverOptions.joined(separator: " "))"]
             terminal.result(

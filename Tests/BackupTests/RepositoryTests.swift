@@ -1,6 +1,7 @@
 import BlockingClient
 import ClusterModel
 import Digests
+import StatementGate
 import Synchronization
 import Testing
 
@@ -124,6 +125,8 @@ struct RepositoryTests {
             "# a\n# b\nDROP TABLE t": ["d.t", "drop"], "/*!40000 DROP DATABASE IF EXISTS `shop`*/": ["shop.*", "drop"],
             "SET STATEMENT lock_wait_timeout=1 FOR ALTER ONLINE IGNORE TABLE t DROP c": ["d.t", "alter"],
         ]
-        for (sql, change) in changes { #expect(LogSearch.definitionChange(sql, database: "d") == change) }
+        for (sql, change) in changes {
+            #expect(LogSearch.definitionChange(LoggedStatement(Array(sql.utf8), database: "d", mode: .standard)) == change)
+        }
     }
 }

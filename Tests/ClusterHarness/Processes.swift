@@ -3,7 +3,12 @@ import Glibc
 
 /// Starts and watches processes. No child outlives this process.
 package enum Processes {
-    private static let spawning = SpawningThread()
+    private static let spawning: SpawningThread = {
+        // A server that resolves a client's name must not wait long for a silent name server.
+        setenv("RES_OPTIONS", "timeout:1 attempts:1", 0)
+        return SpawningThread()
+    }()
+
     /// Starts a program with its output behind what is in `log`, in that directory; its pid.
     package static func start(_ arguments: [String], in directory: String, log: String) throws(Failure) -> Int32 {
         let descriptor = open(log, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0o600)
@@ -13,7 +18,7 @@ package enum Processes {
             var pointers = arguments.map { strdup($0) }
             defer { for pointer in pointers { free(pointer) } }
             pointers.append(nil)
-            return (ddb_spawn_bound(arguments[0], pointers, directory, descriptor), errno)
+            return (ddb_spawn(arguments[0], pointers, nil, directory, [-1, descriptor, descriptor], 1), errno)
         }
         guard pid > 0 else { throw Failure("start \(arguments[0]): \(String(cString: strerror(code)))") }
         return pid

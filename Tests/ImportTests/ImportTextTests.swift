@@ -15,11 +15,45 @@ struct ImportTextTests {
         ("TRUNCATE mysql.db", .leftOut), ("TRUNCATE TABLE mysql.time_zone", .definition),
         ("CREATE TABLE IF NOT EXISTS `ddbnode`.x (i INT)", .leftOut),
         ("OPTIMIZE TABLE t", .ignored), ("ALTER TABLE t ANALYZE PARTITION p0", .ignored), ("DROP /*!40005 TEMPORARY */ TABLE t", .ignored),
+        ("ALTER TABLE t ADD c INT COMMENT 'check partition'", .definition), ("ALTER TABLE t ADD CHECK (i) PARTITION BY KEY ()", .definition),
+        ("ALTER TABLE `repair` PARTITION BY KEY ()", .definition), ("ALTER TABLE repair PARTITION BY KEY ()", .definition),
+        ("/* app */ ALTER ONLINE TABLE mysql.db FORCE", .leftOut), ("CREATE TABLE `mysql.db` (i INT)", .definition),
+        ("CREATE USER u IDENTIFIED BY 'root@localhost'", .account), ("GRANT PROXY ON root@'::1' TO u", .leftOut),
+        ("CREATE PROCEDURE p() GRANT ALL ON *.* TO root@localhost", .definition), ("XA START 'x'", .unsupported), ("", .unsupported),
         ("ROLLBACK TO `s`", .savepoint), ("ROLLBACK", .rollback),
     ]
 
     @Test func `statements are classified by their words`() {
-        for (sql, treatment) in Self.statements { #expect(SourceStatement(database: "shop", sql: sql, event: []).treatment == treatment, "\(sql)") }
+        for (sql, treatment) in Self.statements { #expect(statement(Array(sql.utf8))?.treatment == treatment, "\(sql)") }
+    }
+
+    /// Builds a query event in the database `shop`.
+    private func statement(_ sql: [UInt8], variables: [UInt8] = []) -> SourceStatement? {
+        let fixed: [UInt8] = [0, 0, 0, 0, 0, 0, 0, 0, 4, 0, 0, UInt8(variables.count), 0]
+        let body: [UInt8] = [fixed, variables, Array("shop\0".utf8), sql].flatMap { $0 }
+        let length: [UInt8] = withUnsafeBytes(of: UInt32(19 + body.count).littleEndian, Array.init)
+        return SourceStatement(event: [[0, 0, 0, 0, 2, 0, 0, 0, 0], length, [0, 0, 0, 0, 0, 0], body].flatMap { $0 }, hasChecksum: false)
+    }
+
+    @Test func `the text is read as its session wrote it`() {
+        let noBackslashEscapes: [UInt8] = [0, 0, 0, 0, 0, 1, 0, 0, 0x10, 0, 0, 0, 0, 0]
+        let gbk: [UInt8] = [6, 3, 0x73, 0x74, 0x64, 3, 1, 0, 1, 0, 4, 28, 0, 28, 0, 8, 0]
+        let (head, tail) = (Array("CREATE USER u IDENTIFIED BY '".utf8), Array("\\', root@localhost".utf8))
+        #expect(statement(head + tail, variables: noBackslashEscapes)?.treatment == .leftOut)
+        #expect(statement(head + tail, variables: noBackslashEscapes)?.quotingModes == ["NO_BACKSLASH_ESCAPES"])
+        #expect(statement(head + [0xBF] + tail, variables: gbk)?.treatment == .leftOut)
+        #expect(statement(head + tail + [0x27])?.treatment == .account)
+    }
+
+    @Test(arguments: ["GRANT r TO app", "DROP USER IF EXISTS x, 'app'@'%'", "SET PASSWORD FOR `app`@\"%\" = 'x'"])
+    func `an account is found however it is quoted`(sql: String) {
+        #expect(statement(Array(sql.utf8))?.names(account: "`app`@`%`") == true)
+        #expect(statement(Array(sql.utf8))?.names(account: "`app`@`localhost`") == false)
+    }
+
+    @Test func `editing DDL keeps every other byte`() {
+        let bytes: [UInt8] = Array(0...255) + Array("\r\ne\u{301}😀".utf8)
+        #expect(DDLText(bytes + "MyISAM".utf8).editing { $0.replacing("MyISAM", with: "InnoDB") }.bytes == bytes + "InnoDB".utf8)
     }
 
     @Test func `only a table's own engine is replaced`() {

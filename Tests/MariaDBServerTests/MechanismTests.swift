@@ -2,7 +2,6 @@ import ClusterModel
 import Glibc
 import LocalDatabase
 import MySQLProtocol
-import Synchronization
 import SystemIO
 import Testing
 
@@ -20,52 +19,21 @@ struct MechanismTests {
         #expect(names.filter { OptionRules.refusal(of: DatabaseOption(name: $0, value: "1")) == nil } == ["event_scheduler"])
     }
 
-    private final class Spawned: Sendable {
-        let pid = Mutex<Int32?>(nil)
-        let mayEnd = StopRequest()
-    }
-
-    @Test func `a child dies with the thread that spawned it`() async throws {
-        let lab = try Lab(below: "log")
-        let (path, spawned) = (lab.directory, Spawned())
-        let code = SystemThread.spawn {
-            guard let log = try? ServerLog(path: path), let child = try? ChildProcess("sleep", ["1000"], in: "/", log: log) else { return }
-            spawned.pid.withLock { $0 = child.pid }
-            // Never let go of: its deinit would end the child itself.
-            _ = Unmanaged.passRetained(child)
-            _ = spawned.mayEnd.wait(ms: 60_000)
-        }
-        #expect(code == nil)
-        let pid = try #require(try await eventually(10) { spawned.pid.withLock { $0 } })
-        #expect(!isGone(pid))
-        spawned.mayEnd.signal()
-        #expect(try await eventually(10) { isGone(pid) ? true : nil } == true)
-        var status: Int32 = 0
-        #expect(waitpid(pid, &status, 0) == pid && status & 0x7F == SIGKILL)
-    }
-
-    @Test func `a child that runs has not ended, whatever became of its descriptor`() throws {
-        let lab = try Lab(below: "log")
-        let child = try ChildProcess("sleep", ["1000"], in: "/", log: try ServerLog(path: lab.directory))
-        func isSeenRunning() -> Bool { child.wait(stop: nil, untilMs: System.monotonicMs() + 20) == .timeout }
-        #expect(isSeenRunning())
-        close(child.descriptor)
-        #expect(isSeenRunning())
-        // A file of somebody else's that is always readable.
-        let (stolen, other) = (child.descriptor, open("/dev/zero", O_RDONLY))
-        #expect(dup2(other, stolen) == stolen)
-        #expect(isSeenRunning())
-        #expect(fcntl(stolen, F_GETFD) >= 0 && child.descriptor != stolen)
-        for file in [stolen, other] { close(file) }
-        kill(child.pid, SIGKILL)
-        #expect(child.wait(stop: nil, untilMs: System.monotonicMs() + 10_000) == .exit)
-        #expect(child.reap() == "was killed by signal 9")
-    }
-
-    @Test func `a program that cannot be run is an error with its reason, and leaves no zombie`() throws {
+    @Test func `a program that cannot be run is an error with its reason`() throws {
         let lab = try Lab(below: "log")
         let log = try ServerLog(path: lab.directory)
-        #expect(throws: MariaDBServerError.system(trying: "run", path: "/etc", code: EACCES)) { try ChildProcess("/etc", [], in: "/", log: log) }
+        #expect(throws: MariaDBServerError.system(trying: "run", path: "/etc", code: EACCES)) {
+            try System.start(ProcessCommand("/etc", []), log: log)
+        }
+    }
+
+    @Test func `the tools that are installed with a configured server come first`() throws {
+        let lab = try Lab(below: "prefix")
+        let files = "sbin/mariadbd bin/mariadb-backup"
+        #expect(Lab.shell("mkdir -p '\(lab.directory)' && cd '\(lab.directory)' && mkdir bin sbin && touch \(files) && chmod +x \(files)").code == 0)
+        let programs = MariaDBPrograms(server: lab.directory + "/sbin/mariadbd")
+        #expect(try programs.backup() == lab.directory + "/sbin/../bin/mariadb-backup")
+        #expect(try programs.mbstream() == MariaDBPrograms(server: nil).mbstream())
     }
 
     @Test func `restarts wait longer and longer, and a minute of health forgives`() {

@@ -28,7 +28,9 @@ private final class Passage: Sendable {
         from options: SnapshotSourceOptions, to directory: String, change: @escaping @Sendable (SnapshotSummary) -> SnapshotSummary = { $0 }
     ) -> Passage {
         let passage = Passage()
-        let restore = SnapshotRestore(directory: directory, digest: Checksum()) { [weak passage] in passage?.heard($0) }
+        let restore = SnapshotRestore(directory: directory, programs: MariaDBPrograms(server: nil), digest: Checksum()) { [weak passage] in
+            passage?.heard($0)
+        }
         let source = SnapshotSource(options, digest: Checksum()) { [weak passage] in passage?.heard($0, change) }
         passage.ends.withLock { $0 = (source, restore) }
         restore.start()
@@ -164,7 +166,7 @@ struct SnapshotTests {
         #expect(try await eventually(10) { isRunning() ? nil : true } == true)
         #expect(try await eventually(10) { listing(lab).contains("copying") ? nil : true } == true)
         #expect(bytes.withLock { $0 } == 3 * SnapshotSource.pieceBytesMax)
-        let restore = SnapshotRestore(directory: other.directory, digest: Checksum()) { _ in }
+        let restore = SnapshotRestore(directory: other.directory, programs: MariaDBPrograms(server: nil), digest: Checksum()) { _ in }
         restore.start()
         #expect(try await eventually(10) { listing(other).contains("receiving") ? true : nil } == true)
         restore.cancel()

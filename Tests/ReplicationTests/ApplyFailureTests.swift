@@ -105,11 +105,11 @@ private func at(_ sequence: UInt64) -> Position { Position(GTID(domain: 0, serve
             #expect(rule.decide(trouble(after: UInt64(number + 1)), nowMs: now) == .rebuild)
         }
         #expect(pauses.prefix(3) == [10_000, 20_000, 40_000])
-        #expect(pauses.last == RebuildPolicy.backoffMsMax)
+        #expect(pauses.last == RebuildPolicy.backoff.maxMs)
         // After a long time of peace it is as at first.
-        now += 2 * RebuildPolicy.backoffMsMax
+        now += 2 * RebuildPolicy.backoff.maxMs
         rule.recordRebuild(after: at(20), isInUse: true, nowMs: now)
-        #expect(rule.decide(trouble(after: 21), nowMs: now) == .wait(milliseconds: RebuildPolicy.backoffInitialMs))
+        #expect(rule.decide(trouble(after: 21), nowMs: now) == .wait(milliseconds: RebuildPolicy.backoff.initialMs))
     }
 
     @Test mutating func `an operator's word makes all of it undone`() {

@@ -23,7 +23,7 @@ import SystemIO
     }
 
     private static let jobsMax: Int = 16
-    private nonisolated static let throttledPauseMs: Int32 = 500
+    private nonisolated static let throttledPauseMs: Int = 500
 
     private var jobs: [Job] = []
     /// Jobs that restore share the scratch directory, so they run one at a time.
@@ -34,7 +34,7 @@ import SystemIO
 
     /// Removes what a restore has left that was interrupted by the end of the process.
     func removeScratchFiles(_ access: BackupAccess) {
-        restores.async { Subprocess.run(["rm", "-rf", "--", access.scratchDirectory], seconds: 3600) }
+        restores.async { try? FileTree.remove(access.scratchDirectory) }
     }
 
     func add() throws(ReplyError) -> Job {
@@ -95,7 +95,7 @@ import SystemIO
             let count = try restore.run(from: restored, to: live) { text in
                 job.report(text)
                 // These batches bypass flow control, so they make way while applications are throttled.
-                if gate.isThrottling { poll(nil, 0, Self.throttledPauseMs) }
+                if gate.isThrottling { SystemThread.pause(milliseconds: Self.throttledPauseMs) }
             }
             return [["\(count)", "\(restored.position)", restored.time.text]]
         }

@@ -10,9 +10,8 @@ package struct RebuildPolicy: Sendable {
         case alreadyTried
     }
 
-    /// The backoff after the first rebuild of a series. It doubles after each further rebuild.
-    package static let backoffInitialMs = 10_000
-    package static let backoffMsMax = 3_600_000
+    /// The pauses between the rebuilds of a series.
+    package static let backoff: Backoff = Backoff(initialMs: 10_000, maxMs: 3_600_000)
 
     /// The number of snapshots that replaced the database because a transaction could not be applied.
     package private(set) var rebuildCount = 0
@@ -30,11 +29,11 @@ package struct RebuildPolicy: Sendable {
         return left > 0 ? .wait(milliseconds: left) : .rebuild
     }
 
-    private var backoffMs: Int { min(Self.backoffInitialMs << min(max(0, consecutiveRebuilds - 1), 10), Self.backoffMsMax) }
+    private var backoffMs: Int { Self.backoff.delayMs(afterFailures: consecutiveRebuilds) }
 
     /// A snapshot replaced the database because the transaction after `after` failed. `isInUse` means that the database now runs on it.
     package mutating func recordRebuild(after: Position, isInUse: Bool, nowMs: Int) {
-        consecutiveRebuilds = lastFailurePosition != nil && nowMs - lastRebuildEndedMs < 2 * Self.backoffMsMax ? consecutiveRebuilds + 1 : 1
+        consecutiveRebuilds = lastFailurePosition != nil && nowMs - lastRebuildEndedMs < 2 * Self.backoff.maxMs ? consecutiveRebuilds + 1 : 1
         (lastFailurePosition, lastRebuildEndedMs) = (after, nowMs)
         if isInUse { rebuildCount += 1 }
     }

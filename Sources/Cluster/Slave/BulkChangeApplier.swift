@@ -112,7 +112,8 @@ import Replication
             start()
             let conclude: @LoopActor () -> Void = { [self] in indexes.dropAll(waitSeconds: 1) { [self] in finish() } }
             guard triesAgain else { return awaitApplied(change.gtid.sequence, conclude) }
-            awaitApplied(change.gtid.sequence, milliseconds: 1000 << min(attempt, 16)) { [self] in
+            awaitApplied(change.gtid.sequence, milliseconds: Backoff(initialMs: 1000, maxMs: 1000 << 16).delayMs(afterFailures: attempt + 1)) {
+                [self] in
                 $0 ? conclude() : abandonTrial(tables, change, attempt: attempt + 1)
             }
         }

@@ -28,8 +28,6 @@ import SystemIO
     private static let connectTimeoutMs = 3000
     /// The delay before a warning is logged about a connection attempt that has not completed.
     private static let slowConnectWarningMs = 1500
-    private static let initialBackoffMs = 100
-    private static let backoffMsMax = 2000
 
     private enum Phase { case waiting, begun, stopped }
 
@@ -48,7 +46,7 @@ import SystemIO
     package private(set) var channel: Channel?
     private var machine: ReceiverMachine?
     private var frameReader = FrameReader()
-    private var backoffMs = LeaderLink.initialBackoffMs
+    private var backoff: Backoff = Backoff(initialMs: 100, maxMs: 2000)
     private var reconnectTimer: TimerID?
     private var slowConnectTimer: TimerID?
     /// The reason for the last refusal, or nil if log events have been accepted since.
@@ -103,7 +101,7 @@ import SystemIO
             if isAtIt { return }
             disconnect("the master has changed")
         }
-        backoffMs = Self.initialBackoffMs
+        backoff.reset()
         connectToLeader()
     }
 
@@ -179,7 +177,7 @@ import SystemIO
         case .away, .connecting, .receiving: state = .away(why)
         case .gone, .refused: break
         // A full disk needs an operator, so retry at the longest backoff.
-        case .journalFailed: backoffMs = Self.backoffMsMax
+        case .journalFailed: backoff.saturate()
         }
         scheduleReconnect()
         if let gone { delegate.elections.leaderLinkLost(gone) }
@@ -187,15 +185,14 @@ import SystemIO
 
     private func scheduleReconnect() {
         context.loop.cancel(reconnectTimer)
-        reconnectTimer = context.loop.after(milliseconds: backoffMs) { [weak self] in self?.connectToLeader() }
-        backoffMs = min(backoffMs * 2, Self.backoffMsMax)
+        reconnectTimer = context.loop.after(milliseconds: backoff.next()) { [weak self] in self?.connectToLeader() }
     }
 
     /// Replaces the current link with a new one, to switch between receiving the log and receiving only heartbeats.
     func reopenLink() {
         disconnect("the link is switching modes")
         state = .connecting
-        backoffMs = Self.initialBackoffMs
+        backoff.reset()
         connectToLeader()
     }
 
@@ -281,7 +278,7 @@ import SystemIO
             if refusal.reason == .incompatible { hasIncompatibleSettings = true }
             // Use the longest backoff for a repeated refusal.
             if lastRefusal == refusal.explanation {
-                backoffMs = Self.backoffMsMax
+                backoff.saturate()
             } else {
                 context.log.error("the link to the master was refused", ["why": refusal.explanation])
             }
@@ -342,7 +339,7 @@ import SystemIO
     /// - Parameter isSound: false if a local problem is likely to drop the link again at once. The backoff is then not reset.
     package func startAcceptingEvents(isSound: Bool = true) {
         machine?.logsMatched()
-        if isSound { backoffMs = Self.initialBackoffMs }
+        if isSound { backoff.reset() }
         state = .receiving
     }
 

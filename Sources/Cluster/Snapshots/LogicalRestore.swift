@@ -9,8 +9,7 @@ import NodeLogging
 
 /// Restores a logical snapshot into a slave's external database, and decides whether the existing contents may be replaced.
 @LoopActor final class LogicalRestore {
-    private static let initialBackoffMs = 1000
-    private static let backoffMsMax = 60_000
+    private static let backoff: Backoff = Backoff(initialMs: 1000, maxMs: 60_000)
     private static let listedDatabasesMax = 5
 
     private let context: NodeContext
@@ -19,7 +18,7 @@ import NodeLogging
     private var loadGeneration = 0
     private var isOriginRecorded = false
     private var retryTimer: TimerID?
-    private var backoffMs = 0
+    private var failedLoadCount: Int = 0
 
     package init(_ context: NodeContext) { self.context = context }
 
@@ -101,8 +100,8 @@ import NodeLogging
     package func load(_ position: Position, _ done: @escaping @LoopActor (String?) -> Void) {
         cancelLoad()
         let number = loadGeneration
-        let wait = backoffMs
-        backoffMs = min(max(backoffMs * 2, Self.initialBackoffMs), Self.backoffMsMax)
+        let wait: Int = failedLoadCount == 0 ? 0 : Self.backoff.delayMs(afterFailures: failedLoadCount)
+        failedLoadCount += 1
         retryTimer = context.loop.after(milliseconds: wait) { [weak self] in
             guard let self, self.loadGeneration == number else { return }
             self.context.log.notice("loading the snapshot into the database", ["position": "\(position)"])
@@ -115,11 +114,11 @@ import NodeLogging
 
     private func startLoad(_ number: Int, _ done: @escaping @LoopActor (String?) -> Void) {
         guard loadGeneration == number, let target = context.adminTarget else { return done("the database is down") }
-        let load = SnapshotLoad(directory: context.directory.path, ServerLogin(target)) { [weak self] problem in
+        let load = SnapshotLoad(directory: context.directory.path, programs: context.programs, ServerLogin(target)) { [weak self] problem in
             LoopActor.post {
                 guard let self, self.loadGeneration == number else { return }
                 self.currentLoad = nil
-                if problem == nil { self.backoffMs = 0 }
+                if problem == nil { self.failedLoadCount = 0 }
                 done(problem.map { "\($0)" })
             }
         }

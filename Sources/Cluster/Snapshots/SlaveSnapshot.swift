@@ -43,8 +43,6 @@ import SystemIO
         }
     }
 
-    private static let initialBackoffMs = 2000
-    private static let backoffMsMax = 60_000
     /// The delay before the next attempt if no node can donate a snapshot, or if the database did not start on one.
     private static let delayAfterGivingUpMs = 60_000
     private static let cleanupQueue = DispatchQueue(label: "ddbnode.snapshot")
@@ -69,7 +67,7 @@ import SystemIO
     /// Whether the snapshot is this node's first data. Such a node serves nothing yet, so it neither needs a turn nor delays another node.
     private var isFirstCopy: Bool = false
     private var state = State.idle { didSet { if case .idle = state { (isRequested, isFirstCopy) = (false, false) } } }
-    private var backoffMs = SlaveSnapshot.initialBackoffMs
+    private var backoff: Backoff = Backoff(initialMs: 2000, maxMs: 60_000)
     private var retryTimer: TimerID?
     private var earliestStartMs = 0
     private var isStopped = false
@@ -191,7 +189,7 @@ import SystemIO
             if self.failureReason != problem { self.context.log.error("no snapshot is taken", ["why": problem]) }
             self.failureReason = problem
             self.rebuild = nil
-            self.earliestStartMs = EventLoop.nowMs() + Self.initialBackoffMs
+            self.earliestStartMs = EventLoop.nowMs() + self.backoff.initialMs
         }
     }
 
@@ -256,12 +254,11 @@ import SystemIO
     }
 
     private func scheduleRetry(_ why: String) {
-        auditTrail.recordFailedAttempt(why, retryMs: backoffMs)
+        auditTrail.recordFailedAttempt(why, retryMs: backoff.currentMs)
         state = .pausing(why: why)
         // An elected node donates only once a majority holds its log, and it may need this node's acknowledgement for that.
         if isForced, slave.isLogEndKnown, slave.knownNodes.contains(where: \.isInTakeover) { slave.resumeLink() }
-        retryTimer = context.loop.after(milliseconds: backoffMs) { [weak self] in self?.start(nil) }
-        backoffMs = min(backoffMs * 2, Self.backoffMsMax)
+        retryTimer = context.loop.after(milliseconds: backoff.next()) { [weak self] in self?.start(nil) }
     }
 
     /// Abandons the snapshot and resumes replication from the binlog, as far as that is possible.
@@ -278,7 +275,7 @@ import SystemIO
 
     private func installSnapshot(_ position: Position, _ kind: SnapshotKind) {
         state = .replacing(position)
-        backoffMs = Self.initialBackoffMs
+        backoff.reset()
         let isForced = forcedSnapshotReason != nil
         (forcedSnapshotReason, replacesDivergedDatabase) = (nil, isForced)
         do throws(SystemError) { try context.directory.store(unsettled: nil) } catch { return giveUp("\(error)") }

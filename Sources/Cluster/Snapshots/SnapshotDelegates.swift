@@ -1,5 +1,8 @@
 package import ClusterModel
 package import EventLoop
+import MariaDBServer
+import NodeConfig
+import NodeCore
 package import ReplicationLog
 
 /// The node whose database is copied, as the snapshot server sees it.
@@ -43,4 +46,8 @@ package import ReplicationLog
     func divergedDatabaseReplaced()
     /// Called when a snapshot has replaced the files of a database that was never started.
     func snapshotReplaced()
+}
+
+extension NodeContext {
+    var programs: MariaDBPrograms { MariaDBPrograms(server: settings.database.serverProgramPath) }
 }

@@ -136,8 +136,9 @@ package import Replication
         let heard: @Sendable (SnapshotRestore.Event) -> Void = { [weak self] event in LoopActor.post { self?.handleEvent(event) } }
         let restore: any SnapshotReceiver =
             switch kind {
-            case .physical: makeReceiver?(heard) ?? SnapshotRestore(directory: directory, digest: StreamHash(), onEvent: heard)
-            case .logical: SnapshotSpool(directory: directory, digest: StreamHash(), onEvent: heard)
+            case .physical:
+                makeReceiver?(heard) ?? SnapshotRestore(directory: directory, programs: context.programs, digest: StreamHash(), onEvent: heard)
+            case .logical: SnapshotSpool(directory: directory, programs: context.programs, digest: StreamHash(), onEvent: heard)
             }
         self.restore = restore
         restore.start()

@@ -80,6 +80,7 @@ extension StreamHash: StreamDigest {}
         replica = server.donor.replicaToCopy
         replica?.isBeingCopied = true
         var options = SnapshotSourceOptions(directory: context.directory.path, login: ServerLogin(target))
+        options.programs = context.programs
         switch kind {
         case .physical:
             options.isReplica = replica != nil

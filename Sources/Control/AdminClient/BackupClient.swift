@@ -2,6 +2,7 @@ import AdminAPI
 import Console
 import Glibc
 import Maintenance
+import SystemIO
 import Telemetry
 
 /// The backup subcommands that the master carries out.
@@ -17,7 +18,7 @@ package struct BackupClient {
         let message = CommandMessage.encode(values.compactMap { name, value in value.map { [name, $0] } })
         let job = CommandMessage.encode([["job", try client.run(.backup(action, message: message), on: master)["job"] ?? ""]])
         while true {
-            poll(nil, 0, 100)
+            SystemThread.pause(milliseconds: 100)
             let status = try client.run(.backup(.status, message: job), on: master)
             if let error = status["error"] { throw CommandFailure(error) }
             guard let progress = status["progress"] else {

@@ -3,11 +3,12 @@ import ClusterModel
 package import Console
 import Glibc
 import Maintenance
+import SystemIO
 package import Telemetry
 
 /// Reaches a whole cluster through one of its nodes, which relays commands to the others. It reconnects if that node restarts.
 package final class ClusterClient {
-    private static let pollMs: Int32 = 250
+    private static let pollMs: Int = 250
     /// This exceeds the time for which a node waits for a relayed command.
     private static let commandTimeoutMs: Int = 100_000
 
@@ -64,7 +65,7 @@ package final class ClusterClient {
                 throw CommandFailure("gave up waiting for \(goal) after \(seconds) s without progress: \(text)")
             }
             terminal.progress(text)
-            poll(nil, 0, Self.pollMs)
+            SystemThread.pause(milliseconds: Self.pollMs)
         }
     }
 

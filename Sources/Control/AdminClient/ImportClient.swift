@@ -3,6 +3,7 @@ package import ClusterModel
 import Console
 import Glibc
 import Maintenance
+import SystemIO
 import Telemetry
 
 /// The subcommands of `ddbnode import`. The master does the work, so they continue through a failover, and interrupting them stops nothing.
@@ -75,7 +76,7 @@ package struct ImportClient {
             if let problem, lastProgress.duration(to: .now) > Self.patience {
                 throw CommandFailure("\(problem)\nThe cluster keeps trying. See ddbnode import status, or run ddbnode import abort.")
             }
-            poll(nil, 0, 100)
+            SystemThread.pause(milliseconds: 100)
         }
     }
 
@@ -151,7 +152,7 @@ package struct ImportClient {
         terminal.say("The cluster accepts writes now.")
         // A client that ignores read_only usually writes again within this time.
         let deadline = ContinuousClock.now + .seconds(2)
-        while ContinuousClock.now < deadline, (try? readStatus())?.values["error"] == nil { poll(nil, 0, 200) }
+        while ContinuousClock.now < deadline, (try? readStatus())?.values["error"] == nil { SystemThread.pause(milliseconds: 200) }
         return report(try wait { _ in true })
     }
 

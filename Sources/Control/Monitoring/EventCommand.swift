@@ -4,6 +4,7 @@ import MariaDBServer
 import NodeConfig
 import NodeCore
 import NodeLogging
+import SystemIO
 import Telemetry
 
 /// Runs `events.command` in the background for each incident, in order.
@@ -35,11 +36,13 @@ import Telemetry
 
     private func runNextCommand() {
         let (settings, folder) = (context.settings.events, context.directory.path)
-        guard let incident = queuedIncidents.first, !settings.hookCommand.isEmpty else { return queuedIncidents = [] }
-        let variables = ["DDBNODE_EVENT=\(incident.eventName)", "DDBNODE_NODE=\(incident.node)", "DDBNODE_SUMMARY=\(incident.summary)"]
+        guard let incident = queuedIncidents.first, let program = settings.hookCommand.first else { return queuedIncidents = [] }
+        let variables: [String: String?] = [
+            "DDBNODE_EVENT": incident.eventName, "DDBNODE_NODE": "\(incident.node)", "DDBNODE_SUMMARY": incident.summary,
+        ]
+        let command: ProcessCommand = ProcessCommand(program, Array(settings.hookCommand.dropFirst()), environment: variables, in: folder)
         BoundedCommand.run(
-            variables + settings.hookCommand, input: incident.json.encodedBytes + [0x0a], in: folder, log: folder + "/events.log",
-            milliseconds: settings.hookTimeoutMs
+            command, input: incident.json.encodedBytes + [0x0a], log: folder + "/events.log", milliseconds: settings.hookTimeoutMs
         ) { [self] problem in
             LoopActor.post { [self] in
                 if let problem { recordFailure(incident, problem) }

@@ -1,36 +1,38 @@
 package import AdminClient
+import BlockingClient
 package import ClusterModel
 import DataDirectory
 import Digests
 import Glibc
 import LocalDatabase
+import MariaDBServer
 import NodeConfig
+import Restore
 import SystemIO
 import Telemetry
 
 /// `ddbnode adopt`: moves a stopped server's data directory into a node's, and keeps what is needed to move it back in `<data>/adopted`.
 package struct Adoption {
-    /// A node changes these tables when it starts.
-    private static let savedTables: [String] = [
-        "global_priv", "db", "tables_priv", "columns_priv", "proxies_priv", "roles_mapping", "gtid_slave_pos",
-    ]
-
-    /// The objects whose definers a node drops.
-    private static let orphansSQL: String = """
-        SELECT CONCAT(kind, ' ', db, '.', name, ' runs as ', definer) FROM (SELECT 'event' kind, db, name, definer FROM mysql.event \
-        UNION SELECT 'routine', db, name, definer FROM mysql.proc WHERE security_type = 'DEFINER' \
-        UNION SELECT 'trigger', TRIGGER_SCHEMA, TRIGGER_NAME, DEFINER FROM information_schema.TRIGGERS \
-        UNION SELECT 'view', TABLE_SCHEMA, TABLE_NAME, DEFINER FROM information_schema.VIEWS WHERE SECURITY_TYPE = 'DEFINER') objects \
-        WHERE definer IN ('root@127.0.0.1', 'root@::1')
-        """
-
     private let data: String
     private let terminal: Terminal
+    /// There is no configuration file yet, so only the environment can set `database.program`.
+    private let serverProgram: String?
 
     private var database: String { data + "/mariadb" }
     private var saved: String { data + "/adopted" }
 
-    package init(data: String, _ terminal: Terminal) { (self.data, self.terminal) = (Installation.absolute(data), terminal) }
+    package init(data: String, _ terminal: Terminal) {
+        self.data = Installation.absolute(data)
+        self.terminal = terminal
+        let program: String? = (try? EnvironmentVariables.current.read("DDBNODE_DATABASE_PROGRAM"))?.value
+        serverProgram = program.map { $0.contains("/") ? Installation.absolute($0) : $0 }
+    }
+
+    private var programs: MariaDBPrograms { MariaDBPrograms(server: serverProgram) }
+
+    private func files(_ options: [String: String]) -> AdoptedFiles {
+        AdoptedFiles(programs, datadir: database, options: options, savingIn: saved)
+    }
 
     package func adopt(_ given: String, defaultsFile: String?, config: String?, listen: NodeAddress?) throws(CommandFailure) {
         let datadir = realpath(given, nil).map { path in (String(cString: path), free(path)).0 } ?? Installation.absolute(given)
@@ -43,6 +45,7 @@ package struct Adoption {
         var (options, dropped) = (file ?? OptionFile()).translated { options in
             var settings = DatabaseSettings()
             settings.options = options
+            settings.serverProgramPath = serverProgram
             return if case .rejected(let reasons) = DatabaseOptionCheck(settings) { reasons.joined(separator: "; ") } else { nil }
         }
         if file != nil { options = OptionFile.keepingCharacterSet(options, ofVersion: written ?? installed) }
@@ -58,7 +61,7 @@ package struct Adoption {
             instructions = try writeConfiguration(configPath, options, listen: listen, port: file?["port"].flatMap { UInt16($0) } ?? 3306)
             dropped += try prepare(options, upgrades: upgrades)
             let owner = listen == nil ? nil : SystemService.owner
-            Subprocess.run(["chown", "-R", owner.map { "\($0.user):\($0.group)" } ?? "\(geteuid())", "--", data])
+            try? FileTree.changeOwner(of: data, user: owner?.user ?? geteuid(), group: owner?.group)
         } catch {
             try moveBack()
             throw CommandFailure("\(error.message)\nThe data directory is back at \(datadir).")
@@ -84,8 +87,7 @@ package struct Adoption {
             throw CommandFailure("\(datadir) is not a MariaDB data directory, or is not readable; SELECT @@datadir shows the path", .usage)
         }
         guard !Self.isLocked(datadir + "/aria_log_control") else { throw CommandFailure("a server is running on \(datadir); stop it first") }
-        let search = ["find", datadir, "-mindepth", "2", "-maxdepth", "2", "(", "-name", "*.isl", "-o", "-type", "l", ")", "-print", "-quit"]
-        if case (0, let link) = Subprocess.run(search), !link.isEmpty {
+        if let link = Self.linkToOutsideTable(in: datadir) {
             throw CommandFailure(
                 "\(link) points to a table outside the data directory; create that table again without DATA DIRECTORY, or use ddbnode import")
         }
@@ -94,7 +96,7 @@ package struct Adoption {
             throw CommandFailure("\(data) is not empty, and nothing was changed; give another directory with --data")
         }
         guard !FileIO.exists(configPath) else { throw CommandFailure("\(configPath) exists already; give another with --config") }
-        guard let installed = Self.version(in: Subprocess.run(["mariadbd", "--no-defaults", "--version"]).output) else {
+        guard let installed = Self.version(in: programs.serverVersion()) else {
             throw CommandFailure("mariadbd is missing; install it: apt-get install mariadb-server-core mariadb-client mariadb-backup")
         }
         let written = ["mariadb_upgrade_info", "mysql_upgrade_info"].compactMap { Self.version(in: try? TextFile.read(datadir + "/" + $0)) }.first
@@ -103,6 +105,13 @@ package struct Adoption {
                 "the files are of MariaDB \(Self.series(written)), and \(Self.series(installed)) is installed; install the newer one")
         }
         return (installed, written)
+    }
+
+    private static func linkToOutsideTable(in datadir: String) -> String? {
+        func paths(in directory: String) -> [String] { ((try? FileIO.entryNames(in: directory)) ?? []).map { directory + "/" + $0 } }
+        return paths(in: datadir).lazy.filter { !FileTree.isSymbolicLink($0) }.flatMap(paths).first {
+            $0.hasSuffix(".isl") || FileTree.isSymbolicLink($0)
+        }
     }
 
     private static func isLocked(_ path: String) -> Bool {
@@ -128,7 +137,7 @@ package struct Adoption {
             try TextFile.replace(saved + "/origin", with: origin.joined(separator: "\0"))
             guard rename(datadir, database) == 0 else { throw SystemError("rename \(datadir)") }
         } catch {
-            Subprocess.run(["rm", "-rf", "--", saved])
+            try? FileTree.remove(saved)
             let advice = [EXDEV: "choose --data on the same file system", EBUSY: "move its files into a subdirectory, and adopt that"][error.code]
             throw CommandFailure("\(error); nothing was changed; \(advice ?? "run the command as root")")
         }
@@ -139,31 +148,16 @@ package struct Adoption {
     /// Returns a message for each login and object that will stop working.
     private func prepare(_ options: [String: String], upgrades: Bool) throws(CommandFailure) -> [String] {
         terminal.progress(upgrades ? "running mariadb-upgrade" : "checking the files")
-        // The upgrade ends with FLUSH PRIVILEGES, after which that server asks for passwords.
-        if upgrades {
-            try OfflineServer.run(on: database, options: options) { server throws(CommandFailure) in
-                try server.run("mariadb-upgrade", "--force", "--skip-write-binlog", "--silent")
-            }
+        let found: AdoptedFiles.Findings
+        do throws(OperationFailure) {
+            if upgrades { try files(options).upgrade() }
+            found = try files(options).prepareForNode()
+        } catch {
+            throw CommandFailure(error.description)
         }
-        var rootLogins: [Substring] = [], orphans: [Substring] = []
-        try OfflineServer.run(on: database, options: options) { server throws(CommandFailure) in
-            let sql = """
-                SELECT CONCAT('root@', Host) FROM mysql.global_priv WHERE User = 'root' AND Host IN ('localhost', '127.0.0.1', '::1') \
-                AND JSON_VALUE(Priv, '$.authentication_string') NOT IN ('', 'invalid')
-                """
-            rootLogins = try server.run("mariadb", "-Ne", sql).split(separator: "\n")
-            orphans = try server.run("mariadb", "-Ne", Self.orphansSQL).split(separator: "\n")
-            guard try server.run("mariadb", "-Ne", "SELECT 1 FROM information_schema.SCHEMATA WHERE SCHEMA_NAME = 'ddbnode'").isEmpty else {
-                throw CommandFailure("the server has a database named ddbnode, which is reserved for the node; drop or rename it")
-            }
-            for table in Self.savedTables {
-                try server.run("mariadb-dump", "--no-create-info", "--skip-triggers", "--result-file=\(saved)/\(table).sql", "mysql", table)
-            }
-            try server.run("mariadb", "-e", "DELETE FROM mysql.gtid_slave_pos")
-        }
-        return rootLogins.map {
+        return found.rootLogins.map {
             "The password of \($0) stops working, because the node reserves that account. Give applications that use it an account of their own."
-        } + orphans.map { "The \($0), an account that the node drops. Create it again with DEFINER=root@localhost." }
+        } + found.orphans.map { "The \($0), an account that the node drops. Create it again with DEFINER=root@localhost." }
     }
 
     /// Returns the instructions for starting the node.
@@ -171,6 +165,7 @@ package struct Adoption {
         -> [String]
     {
         var text = ConfigurationText()
+        if let serverProgram { text.set("database.program", serverProgram) }
         guard let listen else {
             for (key, value) in [("role", "master"), ("data", data), ("authentication", "accounts")] { text.set(key, value) }
             text.set("database.options", object: options)
@@ -211,12 +206,7 @@ package struct Adoption {
             throw CommandFailure("the adoption can no longer be undone, because \(reason); use mariadb-dump to take the data out")
         }
         let options = Dictionary(fields.dropFirst(3).compactMap { $0.wholeMatch(of: /(?s)(.+?)=(.*)/) }.map { (String($0.1), String($0.2)) }) { $1 }
-        try OfflineServer.run(on: database, options: options) { server throws(CommandFailure) in
-            for table in Self.savedTables where FileIO.exists("\(saved)/\(table).sql") {
-                try server.run("mariadb", "mysql", "-e", "DELETE FROM \(table);\nsource \(saved)/\(table).sql")
-            }
-            try server.run("mariadb", "-e", "DROP DATABASE IF EXISTS ddbnode")
-        }
+        do throws(OperationFailure) { try files(options).restoreSavedTables() } catch { throw CommandFailure(error.description) }
         for name in names where Self.isReplicationFile(name, among: names) || name.hasPrefix("ddbnode.") {
             FileIO.removeIfPresent("\(database)/\(name)")
         }
@@ -224,17 +214,11 @@ package struct Adoption {
         terminal.result(["The data directory is back at \(fields[0]). \(data) is no longer needed."], json: .object([("datadir", .text(fields[0]))]))
     }
 
-    /// The node's own transactions all concern its database `ddbnode`.
     private func evidenceOfWrites(_ binlogs: [String]) -> String? {
         guard ((try? FileIO.entryNames(in: data + "/journal")) ?? []).isEmpty else { return "this node has been a slave" }
         guard let first = binlogs.first else { return nil }
         guard first == "binlog.000001" else { return "the node has purged its first binlog" }
-        let script = """
-            set -o pipefail; mariadb-binlog --no-defaults --base64-output=decode-rows "$@" | \
-            awk '/\\tGTID [0-9]/ { foreign += open; open = 1 } /ddbnode`?\\.|^FLUSH HOSTS/ { open = 0 } END { print foreign + open }'
-            """
-        let (code, output) = Subprocess.run(["bash", "-c", script, "bash"] + binlogs.map { "\(database)/\($0)" })
-        guard code == 0, let count = output.split(separator: "\n").last.flatMap({ Int($0) }) else { return "its binlog cannot be read" }
+        guard let count = files([:]).clientTransactionCount(in: binlogs) else { return "its binlog cannot be read" }
         return count == 0 ? nil : "clients have committed \(count) transaction\(count == 1 ? "" : "s")"
     }
 
@@ -242,9 +226,10 @@ package struct Adoption {
         let fields = try origin()
         guard rename(database, fields[0]) == 0 else { throw CommandFailure("\(SystemError("rename \(database) to \(fields[0])")); run this as root") }
         for name in (try? FileIO.entryNames(in: saved + "/files")) ?? [] { rename("\(saved)/files/\(name)", "\(fields[0])/\(name)") }
-        Subprocess.run(["chown", "-R", fields[2], "--", fields[0]])
+        let owner: [UInt32] = fields[2].split(separator: ":").compactMap { UInt32($0) }
+        if owner.count == 2 { try? FileTree.changeOwner(of: fields[0], user: owner[0], group: owner[1]) }
         // Without these files, a node that is started by mistake bootstraps nothing.
         for path in [fields[1], data + "/" + StartFiles.firstStart] { FileIO.removeIfPresent(path) }
-        Subprocess.run(["rm", "-rf", "--", saved])
+        try? FileTree.remove(saved)
     }
 }

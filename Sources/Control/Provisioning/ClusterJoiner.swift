@@ -8,6 +8,7 @@ package import JoinTokens
 import Maintenance
 import NodeLogging
 import Replication
+import SystemIO
 import Telemetry
 
 /// `ddbnode join`: exchanges a token for the cluster's secret and settings, and sets up a new node with them.
@@ -63,7 +64,7 @@ package struct ClusterJoiner {
             } catch {
                 guard case .refused(.notReady, let reason) = error, ContinuousClock.now < deadline else { throw failure(error) }
                 terminal.progress(reason)
-                poll(nil, 0, 1000)
+                SystemThread.pause(milliseconds: 1000)
             }
         }
     }

@@ -15,7 +15,7 @@ package final class DemoCluster {
     private let keptDirectory: String?
     private let terminal: Terminal
     private var directory: String = ""
-    private var nodes: [Int: Subprocess] = [:]
+    private var nodes: [Int: ChildProcess] = [:]
     private var stopSignals: sigset_t = sigset_t()
 
     /// - Parameter directory: keeps the data. If it is nil, a temporary directory is used and deleted.
@@ -44,7 +44,8 @@ package final class DemoCluster {
         var endedAt: [Int: ContinuousClock.Instant] = [:]
         while !isInterrupted() {
             for (id, node) in nodes where node.hasEnded {
-                terminal.say("Node \(id) ended with exit code \(node.wait()). It starts again in \(Self.restartDelay.components.seconds) s.")
+                terminal.say(
+                    "Node \(id) ended with exit code \(node.reap().shellCode). It starts again in \(Self.restartDelay.components.seconds) s.")
                 (nodes[id], endedAt[id]) = (nil, .now)
             }
             for (id, time) in endedAt where time.duration(to: .now) >= Self.restartDelay {
@@ -67,10 +68,7 @@ package final class DemoCluster {
                 directory = keptDirectory
                 return try FileIO.createDirectories(keptDirectory, mode: 0o700)
             }
-            let parent = getenv("TMPDIR").map { String(cString: $0) } ?? "/tmp"
-            var template = Array("\(parent)/ddbnode-demo-\(String(repeating: "X", count: 6))".utf8CString)
-            guard let made = mkdtemp(&template).map({ String(cString: $0) }) else { throw SystemError("mkdtemp in \(parent)") }
-            directory = made
+            directory = try FileTree.createTemporary(prefix: "ddbnode-demo")
         } catch {
             throw CommandFailure("the demo's directory can't be created: \(error); choose one with --data")
         }
@@ -81,10 +79,12 @@ package final class DemoCluster {
         guard log >= 0 else { throw CommandFailure("\(SystemError("open " + logPath(id)))") }
         defer { close(log) }
         // Settings in the environment are meant for one real node.
-        let unset = (SettingKey.all.map(\.variableName) + ["DDBNODE_CONFIG"]).flatMap { ["-u", $0, "-u", $0 + "_FILE"] }
+        let unset = (SettingKey.all.map(\.variableName) + ["DDBNODE_CONFIG"]).flatMap { [$0, $0 + "_FILE"] }
         let role = id == 1 ? ["--role", "master"] : ["--role", "slave", "--master", "\(address(1))"]
         let own = ["--id", "\(id)", "--listen", "\(address(id))", "--data", "\(directory)/node\(id)", "--no-console"]
-        do throws(SystemError) { nodes[id] = try Subprocess(["env"] + unset + [ProcessEnvironment.programPath] + role + own, output: log) } catch {
+        var command: ProcessCommand = ProcessCommand(ProcessEnvironment.programPath, role + own)
+        for name in unset { command.environment.updateValue(nil, forKey: name) }
+        do throws(SystemError) { nodes[id] = try ChildProcess(command, errors: log) } catch {
             throw CommandFailure("node \(id) can't be started: \(error)")
         }
     }
@@ -96,8 +96,8 @@ package final class DemoCluster {
             terminal.progress("\(working) of 3 nodes are ready")
             if isInterrupted() { return false }
             guard let failed = nodes.first(where: \.value.hasEnded)?.key ?? (ContinuousClock.now > deadline ? 1 : nil) else { continue }
-            throw CommandFailure(
-                "the cluster did not start. The log of node \(failed) ends with:\n" + Subprocess.run(["tail", "-n", "5", logPath(failed)]).output)
+            let lines: String = FileIO.lastLines(of: logPath(failed), count: 5).joined(separator: "\n")
+            throw CommandFailure("the cluster did not start. The log of node \(failed) ends with:\n" + lines)
         }
         return true
     }
@@ -114,14 +114,11 @@ package final class DemoCluster {
     }
 
     private func stop() {
-        for node in nodes.values { kill(node.pid, SIGTERM) }
+        for node in nodes.values { node.signal(SIGTERM) }
         let deadline = ContinuousClock.now + .seconds(60)
         while !nodes.values.allSatisfy(\.hasEnded), ContinuousClock.now < deadline, !isInterrupted() {}
-        for node in nodes.values {
-            kill(node.pid, SIGKILL)
-            node.wait()
-        }
-        if keptDirectory == nil { Subprocess.run(["rm", "-rf", "--", directory]) }
+        for node in nodes.values { node.terminate(graceMs: 0) }
+        if keptDirectory == nil { try? FileTree.remove(directory) }
         terminal.say("The cluster has stopped.")
     }
 }

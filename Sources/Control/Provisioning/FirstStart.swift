@@ -70,8 +70,10 @@ package struct FirstStart: Sendable {
                 }
                 log.notice("running a first-start script", ["file": path])
                 let arguments = [ProcessEnvironment.programPath, data, path == statementsPath ? "" : database ?? "", path]
-                let code = try Subprocess((socket.map { ["MYSQL_UNIX_PORT=" + $0] } ?? []) + ["bash", "-c", Self.shellPrelude + command] + arguments)
-                    .wait()
+                var script: ProcessCommand = ProcessCommand("bash", ["-c", Self.shellPrelude + command] + arguments)
+                script.environment["PATH"] = ProgramPath.directories.joined(separator: ":")
+                if let socket { script.environment["MYSQL_UNIX_PORT"] = socket }
+                let code: Int32 = try ChildProcess(script).reap().shellCode
                 guard code == 0 else {
                     return
                         "the first-start script \(path) failed with exit code \(code); correct it and start the node again, which resumes at that script"

@@ -5,6 +5,7 @@ import DataDirectory
 import Glibc
 import JoinTokens
 import Maintenance
+import MariaDBServer
 import NodeConfig
 import SystemIO
 import Telemetry
@@ -77,17 +78,17 @@ package struct Installation {
                 "the service's sandbox cannot use \(path); choose a plain path under /etc, /srv or /var/lib, or give --no-start", .usage)
         }
         guard !isWitness else { return nil }
-        let server = Subprocess.run(["mariadbd", "--no-defaults", "--version"])
-        guard server.code == 0, let version = server.output.split(separator: " ").first(where: { $0.contains("MariaDB") }) else {
+        let programs: MariaDBPrograms = MariaDBPrograms(server: nil)
+        guard let version = programs.serverVersion() else {
             throw CommandFailure("mariadbd is missing or does not run; install it: apt-get install mariadb-server-core mariadb-client mariadb-backup")
         }
-        if Subprocess.run(["mariadb-backup", "--version"]).code != 0 {
+        if (try? programs.backup()) == nil {
             terminal.warn("snapshots need mariadb-backup: apt-get install mariadb-backup")
         }
         if SystemService.isDatabaseConfined {
             terminal.warn("AppArmor confines mariadbd, and must allow it to use \(dataPath); see the section AppArmor on the manual's Install page")
         }
-        return String(version)
+        return version
     }
 
     private func checkPorts() throws(CommandFailure) {

@@ -12,7 +12,7 @@ import TLS
 
 /// Drives `PeerBootstrap` before the node starts: it asks the peers for their `.status`, and answers theirs on the node's port.
 struct PeerDiscovery {
-    private static let roundPauseMs: Int32 = 300
+    private static let roundPauseMs: Int = 300
     private static let statusField: String = "bootstrap"
 
     let settings: NodeSettings
@@ -42,7 +42,7 @@ struct PeerDiscovery {
             let state = zip(others, answers).map { "\($0): \($1.detail)" }.joined(separator: "; ")
             if state != reported { log.notice("waiting for a member of the cluster, or for all peers in order to bootstrap it", ["peers": state]) }
             reported = state
-            poll(nil, 0, Self.roundPauseMs)
+            SystemThread.pause(milliseconds: Self.roundPauseMs)
         }
     }
 
@@ -86,7 +86,7 @@ private final class StatusResponder: Sendable {
     /// When this returns, the port is free and no further answer is sent.
     func stop() {
         isStopping.store(true, ordering: .sequentiallyConsistent)
-        while !hasStopped.load(ordering: .sequentiallyConsistent) { poll(nil, 0, 10) }
+        while !hasStopped.load(ordering: .sequentiallyConsistent) { SystemThread.pause(milliseconds: 10) }
     }
 
     private func isReadable(_ descriptor: Int32) -> Bool {

@@ -60,7 +60,7 @@ package struct StartPlan: Sendable {
             let resolved = candidates.map { LocalNetwork.resolve($0.host) }
             found = zip(candidates, resolved).filter { $1.contains { LocalNetwork.bindError(NodeAddress(host: $0, port: 0)) == nil } }.map(\.0)
             guard found.isEmpty, resolved.contains([]) else { break }
-            poll(nil, 0, 1000)
+            SystemThread.pause(milliseconds: 1000)
         }
         guard found.count == 1 else {
             let matches = found.isEmpty ? "none of the peers is" : "several peers are"

@@ -4,12 +4,14 @@ import Glibc
 import SystemIO
 
 /// The systemd service `ddbnode` and its user.
-enum SystemService {
+package enum SystemService {
     static let userName: String = "ddbnode"
     private static let dropInDirectory: String = "/etc/systemd/system/ddbnode.service.d"
 
     /// The service's user, if it exists and this process may give files to it.
-    static var owner: (user: uid_t, group: gid_t)? { geteuid() == 0 ? getpwnam(userName).map { ($0.pointee.pw_uid, $0.pointee.pw_gid) } : nil }
+    package static var owner: (user: UInt32, group: UInt32)? {
+        geteuid() == 0 ? getpwnam(userName).map { ($0.pointee.pw_uid, $0.pointee.pw_gid) } : nil
+    }
 
     /// Whether systemd runs here and has the unit. Source: sd_booted(3).
     static var isAvailable: Bool { FileIO.exists("/run/systemd/system") && owner != nil && systemctl("cat").code == 0 }
@@ -17,7 +19,7 @@ enum SystemService {
     /// False if the node has ended, or ends repeatedly.
     static var isRunning: Bool { systemctl("is-active").code == 0 }
 
-    private static func systemctl(_ words: String...) -> (code: Int32, output: String) { Subprocess.run(["systemctl"] + words + ["ddbnode.service"]) }
+    private static func systemctl(_ words: String...) -> ProcessCommand.Output { ProcessCommand("systemctl", words + ["ddbnode.service"]).run() }
 
     /// Whether the unit's sandbox can reach the path, and its syntax can express it.
     static func canUse(_ path: String) -> Bool {
@@ -36,18 +38,18 @@ enum SystemService {
             try TextFile.replace(dropIn, with: "[Service]\nExecStart=\n\(start)\nReadWritePaths=\(data)\n")
             chmod(dropIn, 0o644)
         }
-        Subprocess.run(["systemctl", "daemon-reload"])
+        ProcessCommand("systemctl", ["daemon-reload"]).run()
     }
 
     static func start() throws(CommandFailure) {
         for verb in ["enable", "restart"] {
-            let (code, output) = systemctl(verb)
-            guard code == 0 else { throw failure("systemctl \(verb) ddbnode failed: \(output)") }
+            let output: ProcessCommand.Output = systemctl(verb)
+            guard output.code == 0 else { throw failure("systemctl \(verb) ddbnode failed: \(output.text)") }
         }
     }
 
     static func failure(_ what: String) -> CommandFailure {
-        let log = Subprocess.run(["journalctl", "--unit=ddbnode", "--lines=8", "--output=cat", "--no-pager"]).output
+        let log = ProcessCommand("journalctl", ["--unit=ddbnode", "--lines=8", "--output=cat", "--no-pager"]).run().text
         return CommandFailure("\(what)\n\(log)\nThe files are written. Correct the cause, then run systemctl restart ddbnode.")
     }
 

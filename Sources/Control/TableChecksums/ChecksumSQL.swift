@@ -26,10 +26,15 @@ package struct ChecksumSQL: Sendable {
     /// The timeout for reading a table without a key, which takes a single statement.
     package static let wholeTableTimeoutSeconds = 600
 
-    /// Selects two fields: `COUNT(*)` and the checksum.
+    /// Selects two fields: `COUNT(*)` and the checksum. Verification, import and `restore-table` all compare this result.
+    package static func selectChecksum(of columns: [ColumnSchema], from source: String) -> String {
+        "SELECT COUNT(*), SUM(CAST(CONV(LEFT(\(rowDigestSQL(columns)),16),16,10) AS UNSIGNED)) FROM \(source)"
+    }
+
+    /// Selects the same two fields for a range of keys.
     package func selectChecksum(_ range: KeyRange, isInBackground: Bool = false) -> String? {
         guard let condition = rangeCondition(range) else { return nil }
-        let select = "SELECT COUNT(*), SUM(CAST(CONV(LEFT(\(rowDigestSQL),16),16,10) AS UNSIGNED)) FROM \(tableWithIndexHint) WHERE \(condition)"
+        let select: String = Self.selectChecksum(of: schema.columns, from: "\(tableWithIndexHint) WHERE \(condition)")
         return schema.keyColumns.isEmpty && !isInBackground
             ? "SET STATEMENT max_statement_time=\(Self.wholeTableTimeoutSeconds) FOR \(select)" : select
     }
@@ -43,7 +48,8 @@ package struct ChecksumSQL: Sendable {
     /// Selects each row's key, one field per column, and its digest.
     package func selectRowDigests(_ range: KeyRange, rowsMax: Int) -> String? {
         guard let condition = rangeCondition(range), !schema.keyColumns.isEmpty else { return nil }
-        return "SELECT \(keyExpressions), \(rowDigestSQL) FROM \(tableWithIndexHint) WHERE \(condition) ORDER BY \(orderByColumns) LIMIT \(rowsMax)"
+        return
+            "SELECT \(keyExpressions), \(Self.rowDigestSQL(schema.columns)) FROM \(tableWithIndexHint) WHERE \(condition) ORDER BY \(orderByColumns) LIMIT \(rowsMax)"
     }
 
     /// The FROM clause. It always has an index hint, so that the query fails if a view has replaced the table.
@@ -53,7 +59,9 @@ package struct ChecksumSQL: Sendable {
     }
     private var orderByColumns: String { schema.keyColumns.map { Quoting.identifier($0.name) }.joined(separator: ",") }
     private var keyExpressions: String { schema.keyColumns.map(\.keyExpression).joined(separator: ",") }
-    private var rowDigestSQL: String { "MD5(CONCAT_WS('|',\(schema.columns.map(\.checksumExpression).joined(separator: ","))))" }
+    private static func rowDigestSQL(_ columns: [ColumnSchema]) -> String {
+        "MD5(CONCAT_WS('|',\(columns.map(\.checksumExpression).joined(separator: ","))))"
+    }
 
     /// Returns the WHERE condition for the range, or nil if a bound is not a valid key of this table.
     private func rangeCondition(_ range: KeyRange) -> String? {

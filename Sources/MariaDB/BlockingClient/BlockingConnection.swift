@@ -3,6 +3,8 @@ import LocalDatabase
 
 /// A blocking connection to a database server. One thread uses it at a time.
 package final class BlockingConnection: @unchecked Sendable {
+    package typealias Row = [[UInt8]?]
+
     package enum Endpoint: Sendable {
         case socket(String)
         case tcp(host: String, port: UInt16)
@@ -81,6 +83,17 @@ package final class BlockingConnection: @unchecked Sendable {
         mysql_free_result(mysql_store_result(handle))
     }
 
+    /// Runs several statements that are separated by semicolons, up to the first that fails.
+    package func runScript(_ sql: [UInt8]) throws(OperationFailure) {
+        guard mysql_set_server_option(handle, MYSQL_OPTION_MULTI_STATEMENTS_ON) == 0 else { throw lastError }
+        defer { mysql_set_server_option(handle, MYSQL_OPTION_MULTI_STATEMENTS_OFF) }
+        try run(bytes: sql)
+        while mysql_more_results(handle) != 0 {
+            guard mysql_next_result(handle) == 0 else { throw lastError }
+            mysql_free_result(mysql_store_result(handle))
+        }
+    }
+
     /// Streams a result. A value is nil for NULL, and is valid only during the call. After an error, the connection is unusable.
     package func forEachRow(_ sql: String, _ body: ([UnsafeRawBufferPointer?]) throws(OperationFailure) -> Void) throws(OperationFailure) {
         try send(Array(sql.utf8))
@@ -98,22 +111,29 @@ package final class BlockingConnection: @unchecked Sendable {
         if mysql_errno(handle) != 0 { throw lastError }
     }
 
-    /// NULL is returned as an empty string.
-    package func rows(_ sql: String) throws(OperationFailure) -> [[String]] {
-        var rows: [[String]] = []
-        try forEachRow(sql) { rows.append($0.map { $0.map { String(decoding: $0, as: UTF8.self) } ?? "" }) }
+    /// Returns the values as the server sent them. Nil stands for NULL.
+    package func rows(_ sql: String) throws(OperationFailure) -> [Row] {
+        var rows: [Row] = []
+        try forEachRow(sql) { values in rows.append(values.map { $0.map(Array.init) }) }
         return rows
     }
 
-    package func column(_ sql: String) throws(OperationFailure) -> [String] { try rows(sql).compactMap(\.first) }
-    package func value(_ sql: String) throws(OperationFailure) -> String { try column(sql).first ?? "" }
+    // MARK: Text
 
-    /// Reads the first two columns as names and values.
-    package func dictionary(_ sql: String) throws(OperationFailure) -> [String: String] {
-        Dictionary(try rows(sql).filter { $0.count >= 2 }.map { ($0[0], $0[1]) }) { first, _ in first }
+    /// Decodes the values as UTF-8, and NULL as an empty string. That suits names and numbers, but can alter users' data and DDL.
+    package func textRows(_ sql: String) throws(OperationFailure) -> [[String]] {
+        try rows(sql).map { row in row.map { String(decoding: $0 ?? [], as: UTF8.self) } }
     }
 
-    package func variables() throws(OperationFailure) -> [String: String] { try dictionary("SHOW GLOBAL VARIABLES") }
+    package func textColumn(_ sql: String) throws(OperationFailure) -> [String] { try textRows(sql).compactMap(\.first) }
+    package func textValue(_ sql: String) throws(OperationFailure) -> String { try textColumn(sql).first ?? "" }
+
+    /// Reads the first two columns as names and values.
+    package func textDictionary(_ sql: String) throws(OperationFailure) -> [String: String] {
+        Dictionary(try textRows(sql).filter { $0.count >= 2 }.map { ($0[0], $0[1]) }) { first, _ in first }
+    }
+
+    package func variables() throws(OperationFailure) -> [String: String] { try textDictionary("SHOW GLOBAL VARIABLES") }
 
     // MARK: The binlog
 

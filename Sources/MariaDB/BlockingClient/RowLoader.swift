@@ -17,7 +17,7 @@ package final class RowLoader: Sendable {
     package init(_ connections: [BlockingConnection]) throws(OperationFailure) {
         connectionCount = connections.count
         for connection in connections { try connection.run("SET SESSION system_versioning_insert_history=1") }
-        packetBytesMax = Int(try connections[0].value("SELECT @@max_allowed_packet")) ?? 0
+        packetBytesMax = Int(try connections[0].textValue("SELECT @@max_allowed_packet")) ?? 0
         endOfTime = connections[0].versionNumber >= 110_500 ? "2106-02-07 06:28:15.999999" : "2038-01-19 03:14:07.999999"
         idle = Mutex(connections)
         for _ in connections { idleCount.signal() }

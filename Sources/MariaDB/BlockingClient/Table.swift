@@ -1,4 +1,5 @@
 import ClusterModel
+import TableChecksums
 
 /// A table with rows, and the SQL that reads its values exactly.
 package struct Table: Equatable, Sendable {
@@ -39,10 +40,13 @@ package struct Table: Equatable, Sendable {
     package var isTransactional: Bool { engine == "InnoDB" }
 
     /// The result is the number of rows and a sum of their hashes, which depends neither on their order nor on the engine.
-    package var checksumSQL: String {
-        let members = columns.filter { ["enum", "set"].contains($0.type) }.map { Quoting.identifier($0.name) }
-        let hashes = ["''"] + ((columns + zonedColumns).map(\.expression) + members).map { "COALESCE(CRC32(CAST(\($0) AS BINARY)), 'n')" }
-        return "SELECT COUNT(*), SUM(CRC32(CONCAT_WS(',', \(hashes.joined(separator: ", "))))) FROM \(quotedName)"
+    ///
+    /// - Parameter copy: the quoted name of a table with the same columns, to read instead of this one.
+    package func checksumSQL(ofCopy copy: String? = nil) -> String {
+        let values: [ColumnSchema] = (columns + zonedColumns).map { ColumnSchema(name: $0.name, type: $0.type) }
+        // The definitions are not compared, so the same number may stand for another member.
+        let members: [ColumnSchema] = columns.filter { ["enum", "set"].contains($0.type) }.map { ColumnSchema(name: $0.name, type: "varchar") }
+        return ChecksumSQL.selectChecksum(of: values + members, from: copy ?? quotedName)
     }
 
     /// The databases that belong to a server or to a node, and are not imported.
@@ -59,7 +63,7 @@ package struct Table: Equatable, Sendable {
 
     private static func read(on server: BlockingConnection, where condition: String) throws(OperationFailure) -> [Table] {
         func rows(_ fields: String, of view: String, _ rest: String) throws(OperationFailure) -> [[String]: [[String]]] {
-            let found = try server.rows("SELECT TABLE_SCHEMA, TABLE_NAME, \(fields) FROM information_schema.\(view) WHERE \(condition) \(rest)")
+            let found = try server.textRows("SELECT TABLE_SCHEMA, TABLE_NAME, \(fields) FROM information_schema.\(view) WHERE \(condition) \(rest)")
             return Dictionary(grouping: found) { [$0[0], $0[1]] }.mapValues { $0.map { Array($0.dropFirst(2)) } }
         }
         let tables = try rows(

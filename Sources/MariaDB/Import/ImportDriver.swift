@@ -3,8 +3,7 @@ import BlockingClient
 import ClusterModel
 import Glibc
 import LocalDatabase
-
-func pause(milliseconds: Int32) { poll(nil, 0, milliseconds) }
+import SystemIO
 
 /// Does the work of the recorded phase, and carries out operators' requests. It retries after errors until the import ends.
 ///
@@ -14,7 +13,6 @@ func pause(milliseconds: Int32) { poll(nil, 0, milliseconds) }
 ///     aborting ─► aborted ◄── reverted ◄───── reverting
 final class ImportDriver {
     private static let copyAttemptsMax: Int = 3
-    private static let retryMsMax: Int = 5000
 
     private let cluster: TargetCluster
     private let status: ImportStatus
@@ -28,19 +26,18 @@ final class ImportDriver {
     init(_ cluster: TargetCluster, _ status: ImportStatus) { (self.cluster, self.status) = (cluster, status) }
 
     func run() -> Never {
-        var retryMs = 100
+        var backoff: Backoff = Backoff(initialMs: 100, maxMs: 5000)
         while true {
             do throws(OperationFailure) {
                 try step()
-                retryMs = 100
+                backoff.reset()
             } catch {
                 // Closing the connections rolls back what is open. The record is then read again, because a commit may have succeeded.
                 (follower, watchedSource, record) = (nil, nil, nil)
                 (status["error"], status["lag_ms"]) = (error.description, nil)
                 status["error_is_transient"] = "\(error.isTransient)"
                 let request = status.request?.action
-                for _ in 0..<retryMs / 50 where status.request?.action == request { pause(milliseconds: 50) }
-                retryMs = min(2 * retryMs, Self.retryMsMax)
+                for _ in 0..<backoff.next() / 50 where status.request?.action == request { SystemThread.pause(milliseconds: 50) }
             }
         }
     }
@@ -60,7 +57,7 @@ final class ImportDriver {
 
     private func work(_ record: ImportRecord) throws(OperationFailure) {
         switch record.phase {
-        case .none, .aborted, .finished, .copied: pause(milliseconds: 50)
+        case .none, .aborted, .finished, .copied: SystemThread.pause(milliseconds: 50)
         case .copying: try copy(record)
         case .following:
             let follower = try currentFollower(record)
@@ -77,7 +74,7 @@ final class ImportDriver {
             try setScheduler(record[.scheduler], record)
             try record.commit([.phase: ImportPhase.cutOver.rawValue])
         case .reverted:
-            guard !record[.restore].isEmpty else { return pause(milliseconds: 50) }
+            guard !record[.restore].isEmpty else { return SystemThread.pause(milliseconds: 50) }
             try Cutover.restoreSource(cluster, record)
             try record.commit([.restore: ""])
         case .aborting:
@@ -88,7 +85,7 @@ final class ImportDriver {
 
     private func dropOwnAccount(_ record: ImportRecord) throws(OperationFailure) {
         let user = TargetCluster.accountsUser
-        guard try record.connection.value("SELECT COUNT(*) FROM mysql.global_priv WHERE User = '\(user)'") != "0" else { return }
+        guard try record.connection.textValue("SELECT COUNT(*) FROM mysql.global_priv WHERE User = '\(user)'") != "0" else { return }
         try record.connection.run("DROP USER IF EXISTS \(user)@localhost")
     }
 
@@ -114,17 +111,17 @@ final class ImportDriver {
     /// The source may be switched off after a cutover, unless it follows the cluster.
     private func watchSource(_ record: ImportRecord) throws(OperationFailure) {
         let isReverse = !record[.reverse].isEmpty
-        for _ in 0..<5 where status.request == nil { pause(milliseconds: 50) }
+        for _ in 0..<5 where status.request == nil { SystemThread.pause(milliseconds: 50) }
         do throws(OperationFailure) {
             let source = if let watchedSource { watchedSource } else { try record.source(cluster).connect(timeoutSeconds: 10) }
             watchedSource = source
             let known = Set(record[.sourceState].split(separator: ","))
             let new = try Cutover.binlogState(of: source).split(separator: ",").filter { !known.contains($0) }
             // With log_slave_updates, the source logs the cluster's transactions too.
-            let own = try record.connection.value("SELECT @@GLOBAL.gtid_binlog_state").split(separator: ",").map {
+            let own = try record.connection.textValue("SELECT @@GLOBAL.gtid_binlog_state").split(separator: ",").map {
                 $0.split(separator: "-").prefix(2)
             }
-            let logsCluster = isReverse ? try source.value("SELECT @@GLOBAL.log_slave_updates") == "1" : false
+            let logsCluster = isReverse ? try source.textValue("SELECT @@GLOBAL.log_slave_updates") == "1" : false
             if record[.sourceWrites].isEmpty, new.contains(where: { !logsCluster || !own.contains($0.split(separator: "-").prefix(2)) }) {
                 try record.commit([.sourceWrites: "true"])
             }
@@ -199,7 +196,7 @@ final class ImportDriver {
     private func revert(_ record: ImportRecord) throws(OperationFailure) {
         let source = try record.source(cluster).connect()
         if let problem = try ReverseReplication.problem(of: source) { throw OperationFailure("the source does not follow the cluster: \(problem)") }
-        let scheduler = try record.connection.value("SELECT @@GLOBAL.event_scheduler") == "ON" ? "ON" : ""
+        let scheduler = try record.connection.textValue("SELECT @@GLOBAL.event_scheduler") == "ON" ? "ON" : ""
         try record.commit([.phase: ImportPhase.reverting.rawValue, .scheduler: scheduler])
         try setScheduler(scheduler.isEmpty ? "" : "OFF", record)
         status["step"] = "waiting for the source to catch up"

@@ -32,7 +32,7 @@ final class ImportRecord {
     init(_ cluster: TargetCluster, onChange: @escaping (ImportRecord) -> Void) throws(OperationFailure) {
         (connection, self.onChange) = (try cluster.connect(.main), onChange)
         try cluster.awaitEarlierWorker(on: connection)
-        do throws(OperationFailure) { values = try connection.dictionary("SELECT name, value FROM ddbnode.import") } catch {
+        do throws(OperationFailure) { values = try connection.textDictionary("SELECT name, value FROM ddbnode.import") } catch {
             guard error.number == Self.missingTableNumber else { throw error }
         }
         onChange(self)

@@ -66,7 +66,7 @@ package struct ImportWorker: Sendable {
     private func loadedPhase() throws(OperationFailure) -> ImportPhase {
         for _ in 0..<500 {
             if let phase = status["phase"].flatMap(ImportPhase.init) { return phase }
-            pause(milliseconds: 10)
+            SystemThread.pause(milliseconds: 10)
         }
         throw OperationFailure(status["error"] ?? "the import waits for an earlier statement to end; try again")
     }
@@ -83,7 +83,7 @@ package struct ImportWorker: Sendable {
 
     private func start(_ values: [String: String], _ phase: ImportPhase) throws(OperationFailure) -> [[String]] {
         guard phase != .aborting else {
-            for _ in 0..<400 where try loadedPhase() == .aborting { pause(milliseconds: 50) }
+            for _ in 0..<400 where try loadedPhase() == .aborting { SystemThread.pause(milliseconds: 50) }
             guard case let next = try loadedPhase(), next != .aborting else {
                 throw OperationFailure("the last import is still being aborted (\(status["error"] ?? "its tables are being dropped")); try again")
             }

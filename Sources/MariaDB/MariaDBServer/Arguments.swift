@@ -7,9 +7,7 @@ enum Arguments {
         for setting in options.operatorSettings where !ServerPaths.isSafeSingleLine(setting.name) || setting.value.utf8.contains(0) {
             throw .unwritable(what: "the database option \"\(setting.name)\"")
         }
-        // --no-defaults works only as the first argument.
-        return ["--no-defaults"] + overridableDefaults(options) + options.operatorSettings.flatMap(\.arguments) + enforcedOptions(options, paths)
-            + runAsRootOption()
+        return overridableDefaults(options) + options.operatorSettings.flatMap(\.arguments) + enforcedOptions(options, paths)
     }
 
     static func enforcedOptions(_ options: PrivateServerOptions, _ paths: ServerPaths) -> [String] {
@@ -87,7 +85,7 @@ enum Arguments {
     }
 
     /// mariadbd runs as root only if `--user=root` is given explicitly.
-    private static func runAsRootOption() -> [String] {
+    static func runAsRootOption() -> [String] {
         geteuid() == 0 ? ["--user=root"] : []
     }
 }

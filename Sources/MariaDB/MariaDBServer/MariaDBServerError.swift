@@ -13,6 +13,7 @@ package enum MariaDBServerError: Error, Sendable, Equatable, CustomStringConvert
     case accountsRefused(String)
     case creationFailed(how: String, lastLogLines: [String])
     case startFailed(how: String, lastLogLines: [String])
+    case stopFailed(how: String, lastLogLines: [String])
     /// A program failed while taking or restoring a snapshot. `how` describes its exit.
     case snapshotFailed(program: String, how: String, lastLogLines: [String])
     /// The received snapshot differs from the one that was sent, or cannot be used.
@@ -33,6 +34,7 @@ package enum MariaDBServerError: Error, Sendable, Equatable, CustomStringConvert
         case .accountsRefused(let line): "mariadbd refused to create the node's accounts: \(line)"
         case .creationFailed(let how, let lines): "the database's files could not be created: mariadb-install-db \(how)" + Self.logTailMessage(lines)
         case .startFailed(let how, let lines): "mariadbd does not start: it \(how)" + Self.logTailMessage(lines)
+        case .stopFailed(let how, let lines): "mariadbd did not stop cleanly: it \(how)" + Self.logTailMessage(lines)
         case .snapshotFailed(let program, let how, let lines): "the snapshot failed: \(program) \(how)" + Self.logTailMessage(lines)
         case .snapshotUnusable(let why): "the snapshot can't be used: \(why)"
         case .system(let trying, let path, let code):
@@ -43,14 +45,14 @@ package enum MariaDBServerError: Error, Sendable, Equatable, CustomStringConvert
     private static func missingProgramMessage(_ name: String) -> String {
         if ["mariadb-backup", "mbstream"].contains(name) {
             return
-                "\(name) was not found in PATH, \(ProgramSearch.standardDirectoriesText); install it with: apt-get install mariadb-backup (Debian, Ubuntu)"
+                "\(name) was not found in PATH, \(MariaDBPrograms.standardDirectoriesText); install it with: apt-get install mariadb-backup (Debian, Ubuntu)"
         }
-        if ["mariadb-dump", "mariadb"].contains(name) {
+        if ["mariadb-dump", "mariadb", "mariadb-binlog"].contains(name) {
             return
-                "\(name) was not found in PATH, \(ProgramSearch.standardDirectoriesText); install it with: apt-get install mariadb-client (Debian, Ubuntu)"
+                "\(name) was not found in PATH, \(MariaDBPrograms.standardDirectoriesText); install it with: apt-get install mariadb-client (Debian, Ubuntu)"
         }
         let key = name.contains("install") ? "database.installProgram" : "database.program"
-        let places = name.contains("/") ? "" : " in PATH, \(ProgramSearch.standardDirectoriesText)"
+        let places = name.contains("/") ? "" : " in PATH, \(MariaDBPrograms.standardDirectoriesText)"
         return "\(name) was not found\(places); install it with: apt-get install mariadb-server-core (Debian, Ubuntu) or name it in \(key)"
     }
 

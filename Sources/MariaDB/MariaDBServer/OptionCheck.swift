@@ -1,4 +1,5 @@
 import Glibc
+import SystemIO
 
 /// Lets mariadbd itself parse the operator's options, without starting a server.
 package enum OptionCheck {
@@ -9,25 +10,20 @@ package enum OptionCheck {
     /// - Parameter program: the configured mariadbd, or nil to search the standard directories.
     /// - Throws: if mariadbd is missing or cannot be run.
     package static func errors(in settings: [ServerSetting], program: String?) throws(MariaDBServerError) -> [String] {
-        let program = try ProgramSearch.findServer(named: program)
-        let parent = getenv("TMPDIR").map { String(cString: $0) } ?? "/tmp"
-        var template = Array("\(parent)/ddbnode-check-\(String(repeating: "X", count: 6))".utf8CString)
-        guard let directory = mkdtemp(&template).map({ String(cString: $0) }) else {
-            throw .system(trying: "create a directory in", path: parent, code: errno)
+        let directory: String = try System.attempt("create", "a temporary directory") { () throws(SystemError) in
+            try FileTree.createTemporary(prefix: "ddbnode-check")
         }
         defer { try? System.removeTree(directory) }
         let log = try ServerLog(path: directory + "/log")
-        let help = PipeEnd(try System.call("open", "/dev/null") { open("/dev/null", O_WRONLY | O_CLOEXEC) })
-        let options = Arguments.characterSetDefaults(for: settings) + settings.flatMap(\.arguments)
-        let arguments = ["--no-defaults"] + options + ["--datadir=\(directory)", "--verbose", "--help"]
-        let child = try ChildProcess(program, arguments, in: directory, output: help.descriptor, log: log)
+        let help: PipeEnd = try System.attempt("open", "/dev/null", PipeEnd.nullDevice)
+        let options: [String] = ServerSetting.arguments(for: settings) + ["--datadir=\(directory)", "--verbose", "--help"]
+        let server: ServerProcess = try ServerProcess(
+            MariaDBPrograms(server: program), options, in: directory, output: help.descriptor, log: log)
         help.close()
-        guard child.wait(stop: nil, untilMs: System.monotonicMs() + timeoutMs) == .exit else {
-            child.terminate(graceMs: 0)
-            throw .system(trying: "wait for", path: program, code: ETIMEDOUT)
+        guard let end = server.child.finish(untilMs: MonotonicClock.nowMs() + timeoutMs) else {
+            throw .system(trying: "wait for", path: program ?? "mariadbd", code: ETIMEDOUT)
         }
-        let end = child.reap()
-        guard end != ChildProcess.successDescription else { return [] }
+        guard !end.isSuccess else { return [] }
         let errors = log.lastLinesUnredacted().compactMap { line in line.firstRange(of: "[ERROR] ").map { String(line[$0.upperBound...]) } }
         return errors.isEmpty ? ["mariadbd \(end)"] : errors
     }

@@ -1,5 +1,6 @@
 import CSystem
 import Glibc
+import SystemIO
 
 /// Stops a mariadbd that an earlier node process left running in this data directory.
 enum OrphanedServer {
@@ -38,7 +39,7 @@ enum OrphanedServer {
             if ddb_signal_process(descriptor, signal) != 0, errno != ESRCH {
                 throw .system(trying: "stop the orphaned database process", path: String(pid), code: errno)
             }
-            if WaitOutcome.waitForFirst(stop: nil, exitOf: descriptor, untilMs: System.monotonicMs() + waitMs) == .exit { return true }
+            if WaitOutcome.waitForFirst(stop: nil, exitOf: descriptor, untilMs: MonotonicClock.nowMs() + waitMs) == .exit { return true }
         }
         throw .system(trying: "stop the orphaned database process", path: String(pid), code: ETIMEDOUT)
     }

@@ -10,6 +10,7 @@ package final class PrivateServer: Sendable {
     private let options: PrivateServerOptions
     private let onEvent: @Sendable (ServerEvent) -> Void
     private let stopRequest = StopRequest()
+    private let stopMode: StopMode = StopMode()
 
     /// - Parameter onEvent: called in order on the supervising thread. It must not block.
     package init(options: PrivateServerOptions, onEvent: @escaping @Sendable (ServerEvent) -> Void) {
@@ -21,9 +22,8 @@ package final class PrivateServer: Sendable {
 
     /// Starts the server. Call it once: a second call finds the directory locked and reports a `failed` event.
     package func start() {
-        let (options, stopRequest, onEvent) = (options, stopRequest, onEvent)
-        let started = SystemThread.spawn {
-            var life = ServerSupervisor(options: options, stop: stopRequest, report: onEvent)
+        let started = SystemThread.spawn { [options, stopRequest, stopMode, onEvent] in
+            var life = ServerSupervisor(options: options, stop: stopRequest, mode: stopMode, report: onEvent)
             life.run()
         }
         if let code = started { onEvent(.failed(.system(trying: "start", path: "the database's thread", code: code))) }
@@ -33,10 +33,10 @@ package final class PrivateServer: Sendable {
     ///
     /// - Parameter killing: sends SIGKILL immediately. A clean shutdown would complete commits that are still waiting for other nodes.
     package func stop(killing: Bool = false) {
-        if killing { stopRequest.useSIGKILL() }
+        if killing { stopMode.useSIGKILL() }
         stopRequest.signal()
     }
 
     /// Disables restarts, because crash recovery would decide the outcome of commits that wait for a quorum. An exit reports `exited` and `stopped`.
-    package func disableRestart() { stopRequest.disableRestart() }
+    package func disableRestart() { stopMode.disableRestart() }
 }

@@ -1,7 +1,8 @@
+import ClusterModel
+
 /// Decides whether and when to restart a server that exited unexpectedly.
 struct RestartPolicy: Equatable {
-    static let firstDelayMs: UInt64 = 200
-    static let delayMsMax: UInt64 = 10_000
+    private static let backoff: Backoff = Backoff(initialMs: 200, maxMs: 10_000)
     /// An exit after this much uptime resets the count of consecutive failures.
     static let healthyAfterMs: UInt64 = 60_000
     /// The number of start attempts for a server that has never been ready. Waiting is unlikely to fix such a failure.
@@ -23,7 +24,6 @@ struct RestartPolicy: Equatable {
     mutating func decideAfterExit(healthyMs: UInt64) -> Decision {
         failuresInARow = healthyMs >= Self.healthyAfterMs ? 1 : failuresInARow + 1
         if !wasEverReady, failuresInARow >= Self.initialAttemptsMax { return .giveUp }
-        let doublings = min(failuresInARow - 1, 16)
-        return .restart(inMs: min(Self.firstDelayMs << UInt64(doublings), Self.delayMsMax))
+        return .restart(inMs: UInt64(Self.backoff.delayMs(afterFailures: failuresInARow)))
     }
 }

@@ -1,4 +1,5 @@
 import Glibc
+import SystemIO
 
 /// Initializes the database's files atomically.
 struct ServerFiles {
@@ -19,8 +20,8 @@ struct ServerFiles {
     func create(installer: String, _ settings: [ServerSetting], log: ServerLog, stop: StopRequest) throws(MariaDBServerError) -> Bool {
         try checkSpace()
         try System.makeDirectory(paths.initializationDirectory)
-        let child = try ChildProcess(installer, Arguments.forInstaller(settings), in: paths.initializationDirectory, log: log)
-        switch child.wait(stop: stop, untilMs: System.monotonicMs() + Self.createTimeoutMs) {
+        let child = try System.start(ProcessCommand(installer, Arguments.forInstaller(settings), in: paths.initializationDirectory), log: log)
+        switch child.wait(stop: stop, untilMs: MonotonicClock.nowMs() + Self.createTimeoutMs) {
         case .exit: break
         case .stop:
             child.terminate(graceMs: 0)
@@ -30,11 +31,11 @@ struct ServerFiles {
             child.terminate(graceMs: 0)
             throw .creationFailed(how: "took longer than \(Self.createTimeoutMs / 1000) s", lastLogLines: log.lastLines())
         }
-        let how = child.reap()
-        guard how == ChildProcess.successDescription else {
+        let exit: ProcessExit = child.reap()
+        guard exit.isSuccess else {
             // The installer prints a page of advice after the error, so the last lines do not show the cause.
             let errors = log.errorLines()
-            throw .creationFailed(how: how, lastLogLines: errors.isEmpty ? log.lastLines() : errors)
+            throw .creationFailed(how: "\(exit)", lastLogLines: errors.isEmpty ? log.lastLines() : errors)
         }
         try System.syncFileSystem(of: paths.initializationDirectory)
         try System.call("rename", paths.initializationDirectory) { rename(paths.initializationDirectory, paths.dataDirectory) }

@@ -23,6 +23,12 @@ final class ServerLog {
         runStartOffset = Self.size(path)
     }
 
+    /// Begins an empty log.
+    convenience init(replacing path: String) throws(MariaDBServerError) {
+        try System.removeTree(path)
+        try self.init(path: path)
+    }
+
     deinit { close(descriptor) }
 
     var sizeBytes: Int { Self.size(path) }

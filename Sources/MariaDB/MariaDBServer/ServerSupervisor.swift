@@ -1,13 +1,11 @@
 import Glibc
+import SystemIO
 
 /// The supervision loop of one private server. It runs on the thread that spawns the server, because the server dies with that thread.
 struct ServerSupervisor {
-    /// An upper bound for startup, far beyond any expected crash recovery.
-    private static let startTimeoutMsMax: UInt64 = 3_600_000
-    private static let readyProbeIntervalMs: UInt64 = 25
-
     private(set) var options: PrivateServerOptions
     let stopRequest: StopRequest
+    let stopMode: StopMode
     let onEvent: (ServerEvent) -> Void
     private var restartPolicy = RestartPolicy()
 
@@ -17,9 +15,10 @@ struct ServerSupervisor {
         case exited(how: String, lastLogLines: [String], healthyMs: UInt64)
     }
 
-    init(options: PrivateServerOptions, stop: StopRequest, report: @escaping (ServerEvent) -> Void) {
+    init(options: PrivateServerOptions, stop: StopRequest, mode: StopMode, report: @escaping (ServerEvent) -> Void) {
         self.options = options
         self.stopRequest = stop
+        self.stopMode = mode
         self.onEvent = report
     }
 
@@ -46,7 +45,7 @@ struct ServerSupervisor {
             guard case .restart(let inMs) = restartPolicy.decideAfterExit(healthyMs: healthyMs) else {
                 throw .startFailed(how: how, lastLogLines: lines)
             }
-            let isLast = stopRequest.isRestartDisabled
+            let isLast = stopMode.isRestartDisabled
             onEvent(
                 .exited(
                     ServerExit(explanation: how, lastLogLines: lines, restartInMs: isLast ? nil : inMs, failuresInARow: restartPolicy.failuresInARow))
@@ -70,7 +69,6 @@ struct ServerSupervisor {
         try System.removeTree(paths.temporaryDirectory)
         try System.makeDirectory(paths.temporaryDirectory)
         guard try initializeFilesIfMissing(paths, log) else { return .stopped }
-        let program = try ProgramSearch.findServer(named: options.program)
         let arguments = try Arguments.forServer(options, paths)
         try System.writeOwnerOnlyFile(paths.accountScriptFile, AccountScript.text(for: options.accounts))
         if let encryption = options.tlsCredentials {
@@ -82,9 +80,10 @@ struct ServerSupervisor {
         // Also remove the socket of a killed server, which would make the server appear to be running.
         defer { for path in secrets + [paths.socket] { unlink(path) } }
         unlink(paths.socket)
-        let child = try ChildProcess(program, arguments, in: paths.dataDirectory, log: log)
+        let server: ServerProcess = try ServerProcess(MariaDBPrograms(server: options.program), arguments, in: paths.dataDirectory, log: log)
+        let child: ChildProcess = server.child
         onEvent(.starting(pid: child.pid))
-        switch waitUntilReady(child, paths, log) {
+        switch server.waitUntilReady(socket: paths.socket, stop: stopRequest, silenceMs: options.startTimeoutMs) {
         // SIGTERM during startup makes mariadbd hang permanently. No client has connected yet, so SIGKILL loses nothing.
         case .stop:
             child.terminate(graceMs: 0)
@@ -93,7 +92,7 @@ struct ServerSupervisor {
             child.terminate(graceMs: 0)
             return .exited(how: "did not accept connections in time and was stopped", lastLogLines: log.lastLines(), healthyMs: 0)
         case .exit:
-            return .exited(how: child.reap(), lastLogLines: log.lastLines(), healthyMs: 0)
+            return .exited(how: "\(child.reap())", lastLogLines: log.lastLines(), healthyMs: 0)
         case .ready(let version):
             for path in secrets { unlink(path) }
             return try monitor(child, version, paths, log)
@@ -106,42 +105,10 @@ struct ServerSupervisor {
         try files.removeIncomplete()
         if files.isInitialized { return !stopRequest.isRequested }
         // Check for mariadbd first, because the installer would otherwise fail with its own error message.
-        _ = try ProgramSearch.findServer(named: options.program)
-        let installer = try ProgramSearch.findInstaller(named: options.installProgram)
+        _ = try MariaDBPrograms(server: options.program).server()
+        let installer = try MariaDBPrograms.installer(named: options.installProgram)
         onEvent(.creating)
         return try files.create(installer: installer, options.operatorSettings, log: log, stop: stopRequest)
-    }
-
-    private enum StartOutcome {
-        case ready(version: String)
-        case exit, stop, timeout
-    }
-
-    /// Waits for the handshake. The timeout restarts whenever the log grows, which usually means that crash recovery is in progress.
-    private func waitUntilReady(_ child: ChildProcess, _ paths: ServerPaths, _ log: ServerLog) -> StartOutcome {
-        let begin = System.monotonicMs()
-        var lastGrowth = begin
-        var bytes = log.sizeBytes
-        var connection: Int32?
-        defer { if let connection { close(connection) } }
-        while true {
-            if connection == nil { connection = Greeting.connect(to: paths.socket) }
-            switch child.wait(stop: stopRequest, readable: connection ?? -1, untilMs: System.monotonicMs() + Self.readyProbeIntervalMs) {
-            case .exit: return .exit
-            case .stop: return .stop
-            case .readable:
-                if let open = connection {
-                    if let version = Greeting.version(from: open) { return .ready(version: version) }
-                    close(open)
-                    connection = nil
-                    if stopRequest.wait(ms: Self.readyProbeIntervalMs) { return .stop }
-                }
-            case .timeout: break
-            }
-            let now = System.monotonicMs()
-            if log.sizeBytes != bytes { (bytes, lastGrowth) = (log.sizeBytes, now) }
-            if now - lastGrowth > options.startTimeoutMs || now - begin > Self.startTimeoutMsMax { return .timeout }
-        }
     }
 
     private mutating func monitor(
@@ -156,14 +123,14 @@ struct ServerSupervisor {
         // After a later crash, that recovery mode could find other transactions and refuse to start.
         options.rollsBackWaitingCommits = false
         onEvent(.ready(RunningServer(socket: paths.socket, pid: child.pid, version: version)))
-        let since = System.monotonicMs()
+        let since = MonotonicClock.nowMs()
         while true {
             switch child.wait(stop: stopRequest, untilMs: .max) {
             case .exit:
-                let how = child.reap()
-                return .exited(how: how, lastLogLines: log.lastLines(), healthyMs: System.monotonicMs() - since)
+                let how = "\(child.reap())"
+                return .exited(how: how, lastLogLines: log.lastLines(), healthyMs: MonotonicClock.nowMs() - since)
             case .stop:
-                child.terminate(graceMs: stopRequest.usesSIGKILL ? 0 : options.stopTimeoutMs)
+                child.terminate(graceMs: stopMode.usesSIGKILL ? 0 : options.stopTimeoutMs)
                 return .stopped
             case .readable, .timeout: continue
             }

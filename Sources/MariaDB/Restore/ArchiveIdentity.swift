@@ -13,7 +13,7 @@ package struct ArchiveIdentity: Equatable, Sendable {
     /// Returns nil if the cluster has never had a repository.
     package init?(on database: BlockingConnection) throws(OperationFailure) {
         do throws(OperationFailure) {
-            guard let row = try database.rows("SELECT cluster_id, history FROM ddbnode.backup").first else { return nil }
+            guard let row = try database.textRows("SELECT cluster_id, history FROM ddbnode.backup").first else { return nil }
             self.init(clusterID: row[0], history: row[1])
         } catch {
             guard error.number == Self.missingTableNumber else { throw error }

@@ -70,7 +70,7 @@ final class ArchiveReplay {
     }
 
     private func writeBuffer() throws(OperationFailure) {
-        do throws(SystemError) { try writeFile(relayPath, fileBytes == 0 ? head + buffer : buffer, appending: fileBytes > 0) } catch {
+        do throws(SystemError) { try FileIO.write(fileBytes == 0 ? head + buffer : buffer, toFile: relayPath, appending: fileBytes > 0) } catch {
             throw OperationFailure("the relay log cannot be written: \(error)")
         }
         fileBytes += buffer.count
@@ -86,11 +86,11 @@ final class ArchiveReplay {
         let first = ((try? FileIO.entryNames(in: work)) ?? []).filter { $0.hasPrefix("relay.0") }.min() ?? ""
         guard rename(relayPath, work + "/" + first) == 0 else { throw OperationFailure("\(SystemError("rename to " + first))") }
         try server.run("CHANGE MASTER TO RELAY_LOG_FILE=\(Quoting.stringLiteral(first)), RELAY_LOG_POS=4", "START SLAVE SQL_THREAD")
-        while try server.value("SELECT MASTER_GTID_WAIT('\(goal)', 1)") != "0" {
-            let applied = try server.value("SELECT @@gtid_slave_pos")
+        while try server.textValue("SELECT MASTER_GTID_WAIT('\(goal)', 1)") != "0" {
+            let applied = try server.textValue("SELECT @@gtid_slave_pos")
             progress("replaying \(applied) of \(goal)")
             // These are Slave_SQL_Running and Last_SQL_Errno.
-            guard let row = try server.rows("SHOW SLAVE STATUS").first, row.count > 36 else { throw OperationFailure("the replay has stopped") }
+            guard let row = try server.textRows("SHOW SLAVE STATUS").first, row.count > 36 else { throw OperationFailure("the replay has stopped") }
             guard row[11] == "Yes" else { throw OperationFailure("the transaction after \(applied) cannot be replayed: error \(row[36])") }
             try requireFreeSpace(in: work)
         }

@@ -4,38 +4,34 @@ import CSystem
 package import ClusterModel
 import Digests
 import Glibc
+import MariaDBServer
 import SystemIO
 
 /// A base backup that has been unpacked and rolled forward in a working directory, with a server on it. The directory is deleted with it.
 package final class RestoredDatabase {
-    /// These files describe the server that the backup was taken of.
-    private static let serverFilePrefixes: [String] = [
-        "binlog.", "relay", "master", "multi-master", "xtrabackup_", "mariadb_backup_", "backup-my.cnf", "ddbnode.", "tc.log", "mariadb.pid",
-    ]
-
     package let plan: RestorePlan
     package private(set) var position: Position
     /// The time of the last transaction, or of the base backup.
     package private(set) var time: Moment
     private let work: String
     private let progress: (String) -> Void
-    private var server: ScratchServer?
+    private var server: ReplayServer?
 
     private var datadir: String { work + "/mariadb" }
 
     /// - Parameters:
-    ///   - work: is replaced if it exists.
+    ///   - work: an absolute path. The directory is replaced if it exists.
     ///   - program: the path of mariadbd, if one is configured.
     package init(_ plan: RestorePlan, work: String, program: String?, progress: @escaping (String) -> Void) throws(OperationFailure) {
         (self.plan, self.work, self.progress, position, time) = (plan, work, progress, plan.base.position, plan.base.time)
-        Subprocess.run(["rm", "-rf", "--", work])
+        try? FileTree.remove(work)
         do throws(SystemError) { try FileIO.createDirectories(datadir, mode: 0o700) } catch {
             throw OperationFailure("\(work) cannot be created: \(error)")
         }
         try requireFreeSpace(in: work, forBytes: plan.base.bytes)
-        try unpack()
-        try prepare()
-        server = try ScratchServer(program: program, datadir: datadir, work: work, options: plan.base.serverOptions)
+        let programs: MariaDBPrograms = MariaDBPrograms(server: program)
+        try unpack(programs)
+        server = try ReplayServer(programs, datadir: datadir, work: work, options: plan.base.serverOptions)
         let replay = ArchiveReplay(try connect(), work: work, progress: progress)
         position = try replay.run(plan)
         time = replay.time ?? time
@@ -43,7 +39,7 @@ package final class RestoredDatabase {
 
     deinit {
         server = nil
-        Subprocess.run(["rm", "-rf", "--", work], seconds: 3600)
+        try? FileTree.remove(work)
     }
 
     func connect() throws(OperationFailure) -> BlockingConnection {
@@ -51,44 +47,39 @@ package final class RestoredDatabase {
         return try server.connect()
     }
 
-    private func unpack() throws(OperationFailure) {
-        let (base, hash, logPath) = (plan.base, StreamHash(), work + "/unpack.log")
-        var ends: [Int32] = [-1, -1]
-        let log = open(logPath, O_WRONLY | O_CREAT | O_CLOEXEC, 0o600)
-        defer { close(log) }
-        guard ddb_pipe(&ends, 1 << 20) == 0, let program = try? Subprocess(["mbstream", "-x", "-C", datadir], input: ends[0], output: log) else {
-            throw OperationFailure("mbstream cannot be started")
+    private func unpack(_ programs: MariaDBPrograms) throws(OperationFailure) {
+        let base: History.Base = plan.base
+        let unpacker: BackupUnpacker = try Self.unpacking { () throws(MariaDBServerError) in
+            try BackupUnpacker(into: datadir, programs, logPath: work + "/unpack.log")
         }
-        close(ends[0])
-        let pipe = Overlap()
-        let sent = Result { () throws(OperationFailure) in
-            for index in 0..<base.partCount where !program.hasEnded {
-                try requireFreeSpace(in: work)
-                progress("unpacking part \(index + 1) of \(base.partCount)")
-                let part = try plan.history.readPart(index, of: base)
-                part.withUnsafeBytes(hash.update)
-                // A write fails only if mbstream has ended, whose own message is the better one.
-                try pipe.start { [end = ends[1]] in try? FileIO.write(part, to: end) }
+        let hash: StreamHash = StreamHash()
+        let writes: Overlap = Overlap()
+        // After an error, the last write must end before the unpacker does.
+        defer { try? writes.wait() }
+        for index in 0..<base.partCount {
+            try requireFreeSpace(in: work)
+            progress("unpacking part \(index + 1) of \(base.partCount)")
+            let part: [UInt8] = try plan.history.readPart(index, of: base)
+            part.withUnsafeBytes { hash.update($0) }
+            try writes.start { () throws(OperationFailure) in
+                _ = try Self.unpacking { () throws(MariaDBServerError) -> Bool in try unpacker.write(part) }
             }
         }
-        try? pipe.wait()
-        close(ends[1])
-        let code = program.wait()
-        try sent.get()
-        guard code == 0 else { throw OperationFailure("mbstream, of the package mariadb-backup, failed: \(lastLines(of: logPath))") }
+        try writes.wait()
+        try Self.unpacking { () throws(MariaDBServerError) in try unpacker.finishStream() }
         guard Digests.hex(hash.digest()) == base.digest else { throw OperationFailure("the parts of the base backup \(base.name) have been altered") }
+        progress("preparing the base backup")
+        try Self.unpacking(advice: "; it needs the backup's MariaDB series") { () throws(MariaDBServerError) in try unpacker.prepare() }
+        try Self.unpacking { () throws(MariaDBServerError) in try BackupUnpacker.removeSourceServerFiles(in: datadir) }
     }
 
-    private func prepare() throws(OperationFailure) {
-        progress("preparing the base backup")
-        let words = ["mariadb-backup", "--defaults-file=\(datadir)/backup-my.cnf", "--prepare", "--target-dir=\(datadir)", "--tmpdir=\(work)"]
-        let (code, output) = Subprocess.run(words, seconds: 86_400)
-        guard code == 0 else {
-            throw OperationFailure("mariadb-backup --prepare failed; it needs the backup's MariaDB series: \(output.suffix(400))")
-        }
-        // A user's database is a directory, which this does not remove.
-        for name in (try? FileIO.entryNames(in: datadir)) ?? [] where Self.serverFilePrefixes.contains(where: name.hasPrefix) {
-            FileIO.removeIfPresent("\(datadir)/\(name)")
+    /// Runs a step of the unpacker, whose own message would speak of a snapshot.
+    @discardableResult private static func unpacking<Value>(
+        advice: String = "", _ step: () throws(MariaDBServerError) -> Value
+    ) throws(OperationFailure) -> Value {
+        do throws(MariaDBServerError) { return try step() } catch {
+            guard case .snapshotFailed(let program, _, let lines) = error else { throw OperationFailure(error.description) }
+            throw OperationFailure("\(program) failed\(advice): \(lines.suffix(4).joined(separator: " | "))")
         }
     }
 
@@ -115,7 +106,9 @@ package final class RestoredDatabase {
         let tables = try Table.all(on: connection)
         for (index, table) in tables.enumerated() {
             progress("checking table \(index + 1) of \(tables.count)")
-            guard let error = try connection.rows("CHECK TABLE \(table.quotedName)").first(where: { $0[2].lowercased() == "error" }) else { continue }
+            guard let error = try connection.textRows("CHECK TABLE \(table.quotedName)").first(where: { $0[2].lowercased() == "error" }) else {
+                continue
+            }
             throw OperationFailure("the restored table \(table.quotedName) is damaged: \(error[3])")
         }
         return tables.count

@@ -15,7 +15,7 @@ package struct TableRestore: Sendable {
 
     package func check(on live: BlockingConnection) throws(OperationFailure) {
         // The job may have waited through a switchover. A later one ends the connection.
-        guard try live.value("SELECT @@GLOBAL.read_only") == "0" else { throw OperationFailure("this node is no longer master; run it again") }
+        guard try live.textValue("SELECT @@GLOBAL.read_only") == "0" else { throw OperationFailure("this node is no longer master; run it again") }
         guard original.count == 2, copy.count == 2, !Table.systemDatabases.contains(copy[0]), copy[1].count <= 64 else {
             throw OperationFailure("the new name must be database.table, outside the system databases, with at most 64 characters")
         }
@@ -26,10 +26,13 @@ package struct TableRestore: Sendable {
     }
 
     /// The copy has no foreign keys, whose names are taken and whose cascades would change it. It uses no sequence, which may be gone.
-    static func definition(_ sql: String, named name: String) -> String {
-        let lines = sql.split(separator: "\n").dropFirst().filter { !($0.hasPrefix("  CONSTRAINT ") && $0.contains(" FOREIGN KEY (")) }
-        let body = lines.joined(separator: "\n").replacing(",\n)", with: "\n)")
-        return "CREATE TABLE \(name) (\n" + body.replacing(/\ DEFAULT\ nextval\((?:`(?:[^`]|``)+`\.?)+\)/, with: "")
+    static func definition(_ original: DDLText, named name: String) -> [UInt8] {
+        let body: DDLText = original.editing { sql in
+            let lines = sql.split(separator: "\n").dropFirst().filter { !($0.hasPrefix("  CONSTRAINT ") && $0.contains(" FOREIGN KEY (")) }
+            return lines.joined(separator: "\n").replacing(",\n)", with: "\n)")
+                .replacing(/\ DEFAULT\ nextval\((?:`(?:[^`]|``)+`\.?)+\)/, with: "")
+        }
+        return "CREATE TABLE \(name) (\n".utf8 + body.bytes
     }
 
     /// The rows go into a table with a temporary name, so that a failure leaves nothing that looks complete. Returns their number.
@@ -37,7 +40,7 @@ package struct TableRestore: Sendable {
         throws(OperationFailure) -> Int
     {
         let scratch = try restored.connect()
-        let name = try scratch.value("SELECT @@lower_case_table_names") == "0" ? original : original.map { $0.lowercased() }
+        let name = try scratch.textValue("SELECT @@lower_case_table_names") == "0" ? original : original.map { $0.lowercased() }
         guard var table = try Table.all(on: scratch).first(where: { [$0.database, $0.name] == name }) else {
             throw OperationFailure("\(Self.quoted(original)) did not exist at \(restored.position), or was a view or a sequence")
         }
@@ -47,8 +50,9 @@ package struct TableRestore: Sendable {
             throw OperationFailure("a backup does not have the rows of \(Self.quoted(original)), whose engine is \(table.engine)")
         }
         let partial = Self.quoted([copy[0], "ddbnode_partial_restore"])
-        let definition = Self.definition(try scratch.rows("SHOW CREATE TABLE \(table.quotedName)").first?.last ?? "", named: partial)
-        try live.run("CREATE DATABASE IF NOT EXISTS \(Quoting.identifier(copy[0]))", "DROP TABLE IF EXISTS \(partial)", definition)
+        let created: DDLText = DDLText(try scratch.rows("SHOW CREATE TABLE \(table.quotedName)").first, column: 1)
+        try live.run("CREATE DATABASE IF NOT EXISTS \(Quoting.identifier(copy[0]))", "DROP TABLE IF EXISTS \(partial)")
+        try live.run(bytes: Self.definition(created, named: partial))
         do throws(OperationFailure) {
             let loader = try RowLoader([live])
             defer { try? loader.finish() }
@@ -57,8 +61,8 @@ package struct TableRestore: Sendable {
                 try progress("\(count) of about \(table.rowCount) rows are copied")
             }
             try loader.finish()
-            let sums = try scratch.rows(table.checksumSQL)
-            guard try live.rows(table.checksumSQL.dropLast(table.quotedName.count) + partial) == sums else {
+            let sums = try scratch.textRows(table.checksumSQL())
+            guard try live.textRows(table.checksumSQL(ofCopy: partial)) == sums else {
                 throw OperationFailure("the copy differs from the restored table")
             }
             try live.run("RENAME TABLE \(partial) TO \(Self.quoted(copy))")

@@ -1,15 +1,16 @@
+import ClusterModel
+
 /// Rate-limits repeated log lines. The first occurrence is written immediately, and repeats are summarized with a count at growing intervals.
 ///
 /// A retry loop can therefore log every attempt without flooding the log.
 package struct LogRateLimiter<Line> {
-    static var initialIntervalMs: Int { 1000 }
-    static var intervalMsMax: Int { 600_000 }
+    private static var intervals: Backoff { Backoff(initialMs: 1000, maxMs: 600_000) }
     /// A line is treated as new once it has not recurred for this long or for twice its current interval, whichever is longer.
     static var entryExpiryMs: Int { 30_000 }
     private static var trackedLinesMax: Int { 1000 }
 
     private struct Entry {
-        var intervalMs: Int
+        var interval: Backoff = LogRateLimiter.intervals
         var nextWriteAtMs: Int
         var lastSeenAtMs: Int
         var lastSuppressedLine: Line?
@@ -35,10 +36,10 @@ package struct LogRateLimiter<Line> {
 
     /// Records an occurrence. If the line should be written now, returns the number of occurrences that it represents, and otherwise nil.
     package mutating func recordOccurrence(_ key: String, _ line: Line, nowMs: Int) -> Int? {
-        guard var entry = entries[key], nowMs - entry.lastSeenAtMs < max(Self.entryExpiryMs, 2 * entry.intervalMs) else {
+        guard var entry = entries[key], nowMs - entry.lastSeenAtMs < max(Self.entryExpiryMs, 2 * entry.interval.currentMs) else {
             // If the table is full, the line is not tracked, so every occurrence is written.
             if entries.count < Self.trackedLinesMax {
-                entries[key] = Entry(intervalMs: Self.initialIntervalMs, nextWriteAtMs: nowMs + Self.initialIntervalMs, lastSeenAtMs: nowMs)
+                entries[key] = Entry(nextWriteAtMs: nowMs + Self.intervals.initialMs, lastSeenAtMs: nowMs)
             }
             return 1
         }
@@ -52,7 +53,9 @@ package struct LogRateLimiter<Line> {
 
     /// Returns the suppressed lines that are due, each with its count and the age of its last occurrence. Call periodically.
     package mutating func popDueSummaries(nowMs: Int) -> [(line: Line, count: Int, agoMs: Int)] {
-        entries = entries.filter { $0.value.suppressedCount > 0 || nowMs - $0.value.lastSeenAtMs < max(Self.entryExpiryMs, 2 * $0.value.intervalMs) }
+        entries = entries.filter {
+            $0.value.suppressedCount > 0 || nowMs - $0.value.lastSeenAtMs < max(Self.entryExpiryMs, 2 * $0.value.interval.currentMs)
+        }
         var lines: [(Line, Int, Int)] = []
         for (key, var entry) in entries where entry.suppressedCount > 0 {
             guard let (line, count) = Self.releaseIfDue(&entry, nowMs: nowMs) else { continue }
@@ -65,8 +68,8 @@ package struct LogRateLimiter<Line> {
     private static func releaseIfDue(_ entry: inout Entry, nowMs: Int) -> (Line, Int)? {
         guard nowMs >= entry.nextWriteAtMs, let line = entry.lastSuppressedLine else { return nil }
         defer { (entry.lastSuppressedLine, entry.suppressedCount) = (nil, 0) }
-        entry.intervalMs = min(2 * entry.intervalMs, intervalMsMax)
-        entry.nextWriteAtMs = nowMs + entry.intervalMs
+        entry.interval.next()
+        entry.nextWriteAtMs = nowMs + entry.interval.currentMs
         return (line, entry.suppressedCount)
     }
 }

@@ -62,6 +62,24 @@ package enum FileIO {
         }
     }
 
+    /// Creates the file with mode 0600 if it is missing. The data is not synced.
+    package static func write(_ bytes: [UInt8], toFile path: String, appending: Bool = false) throws(SystemError) {
+        let descriptor: Int32 = open(path, O_WRONLY | O_CREAT | O_CLOEXEC | (appending ? O_APPEND : O_TRUNC), 0o600)
+        guard descriptor >= 0 else { throw SystemError("open \(path)") }
+        defer { close(descriptor) }
+        try write(bytes, to: descriptor)
+    }
+
+    /// Returns the last lines within the last 64 KiB of a file, or none if it is unreadable.
+    package static func lastLines(of path: String, count: Int) -> [String] {
+        let descriptor: Int32 = open(path, O_RDONLY | O_CLOEXEC)
+        guard descriptor >= 0 else { return [] }
+        defer { close(descriptor) }
+        let start: Int = max(0, lseek(descriptor, 0, SEEK_END) - chunkBytes)
+        let bytes: [UInt8] = (try? read(descriptor, from: start, count: chunkBytes)) ?? []
+        return bytes.split(separator: 0x0A).suffix(count).map { String(decoding: $0, as: UTF8.self) }
+    }
+
     package static func removeIfPresent(_ path: String) { unlink(path) }
 
     package static func exists(_ path: String) -> Bool { access(path, F_OK) == 0 }

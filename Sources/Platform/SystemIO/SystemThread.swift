@@ -8,6 +8,9 @@ package enum SystemThread {
         init(_ run: @escaping @Sendable () -> Void) { self.run = run }
     }
 
+    /// Blocks the calling thread. Code on an event loop must use a timer instead.
+    package static func pause(milliseconds: Int) { poll(nil, 0, Int32(clamping: milliseconds)) }
+
     /// Starts the thread. Returns nil on success, or the error number if the thread cannot be created.
     package static func spawn(_ body: @escaping @Sendable () -> Void) -> Int32? {
         let box = Unmanaged.passRetained(Body(body))

@@ -1,6 +1,7 @@
 import BinlogFormat
 package import BlockingClient
 import ClusterModel
+import StatementGate
 
 /// Finds changes in the archive.
 package struct LogSearch: Sendable {
@@ -75,30 +76,15 @@ package struct LogSearch: Sendable {
         return (["\(map.name.database).\(map.name.table)", kind], map.rowCount(in: event, type: type) ?? 1)
     }
 
-    /// Source: https://mariadb.com/kb/en/query_event/
     private static func definitionChange(in event: UnsafeRawBufferPointer) -> [String]? {
-        let body = Array(event.dropFirst(EventHeader.byteCount).dropLast(checksumBytes).prefix(8192))
-        guard body.count > 13 else { return nil }
-        let rest = body.dropFirst(13 + Int(body[11]) + Int(body[12]) << 8)
-        let sql = String(decoding: rest.dropFirst(Int(body[8]) + 1), as: UTF8.self)
-        return sql == "COMMIT" ? nil : definitionChange(sql, database: String(decoding: rest.prefix(Int(body[8])), as: UTF8.self))
+        guard let query = QueryEvent(event) else { return nil }
+        let mode: LexicalMode = LexicalMode(sqlModeBits: query.sqlMode, clientCollationID: query.clientCollationID)
+        return definitionChange(LoggedStatement(query.sql, database: query.database, mode: mode))
     }
 
     /// Returns the names of the tables, and the statement's first word. No other part of it is revealed.
-    static func definitionChange(_ sql: String, database: String) -> [String]? {
-        let noise = /(?s)\/\*(?![!M]).*?\*\/|\/\*M?!\d*|\*\/|(?:^|\s)(?:--\s|#)[^\n]*/
-        let code = sql.replacing(noise, with: " ").replacing(/(?is)^\s*SET\s+STATEMENT\b.*?\sFOR\s/, with: "")
-        guard let verb = code.prefixMatch(of: /(?i)\s*(CREATE|ALTER|DROP|TRUNCATE|RENAME|GRANT|REVOKE)\b/) else { return nil }
-        let head = /(?i)\s*(?:(?:OR\s+REPLACE|IGNORE|ONLINE)\s+)*(TABLES?\b|DATABASE\b|SCHEMA\b)?\s*(?:IF\s+(?:NOT\s+)?EXISTS\s+)?/
-        let (object, kind) = (code[verb.range.upperBound...].prefixMatch(of: head), verb.1.lowercased())
-        guard let object, object.1 != nil || kind == "truncate" else { return ["", kind] }
-        var (rest, names): (Substring, [String]) = (code[object.range.upperBound...], [])
-        while let name = rest.prefixMatch(of: /\s*(`[^`]+`|"[^"]+"|[\w$]+)(?:\s*\.\s*(`[^`]+`|"[^"]+"|[\w$]+))?(\s*,|\s+(?i:TO)\s)?/) {
-            let parts = [name.1, name.2].compactMap { $0?.filter { $0 != "`" && $0 != "\"" } }
-            let isTable = object.1?.uppercased().hasPrefix("TABLE") ?? true
-            names.append((isTable ? (parts.count == 1 ? [database] : []) + parts : parts + ["*"]).joined(separator: "."))
-            rest = name.3 == nil ? "" : rest[name.range.upperBound...]
-        }
-        return [names.joined(separator: ", "), kind]
+    static func definitionChange(_ statement: LoggedStatement) -> [String]? {
+        guard ["create", "alter", "drop", "truncate", "rename", "grant", "revoke"].contains(statement.verb) else { return nil }
+        return [statement.objects.map { "\($0.database).\($0.table ?? "*")" }.joined(separator: ", "), statement.verb]
     }
 }

@@ -1,5 +1,6 @@
 import BlockingClient
 import CCurl
+import ClusterModel
 import Digests
 import Glibc
 import NodeConfig
@@ -76,8 +77,10 @@ final class S3Store: ObjectStore {
     /// Returns nil if the object does not exist.
     private func request(_ method: String, key: String, query: [String: String] = [:], body: [UInt8]? = nil) throws(OperationFailure) -> [UInt8]? {
         var reason = ""
+        // The random start keeps the nodes from retrying together.
+        var backoff: Backoff = Backoff(initialMs: .random(in: 200...400), maxMs: 60_000)
         for attempt in 0..<Self.attemptsMax {
-            if attempt > 0 { poll(nil, 0, .random(in: 100...200) << Int32(attempt)) }
+            if attempt > 0 { SystemThread.pause(milliseconds: backoff.next()) }
             let handle = idle.withLock { $0.popLast() } ?? Handle()
             defer { idle.withLock { $0.append(handle) } }
             let code = perform(method, path: key.isEmpty && !bucketPath.isEmpty ? bucketPath : bucketPath + "/" + key, query, body, on: handle)

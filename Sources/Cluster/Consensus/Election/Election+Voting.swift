@@ -78,7 +78,7 @@ extension Election {
         if kind == .preVote { campaignCount += 1 }
         let retryMs =
             switch kind {
-            case .preVote: (electionTimeoutMs / 8) << min(campaignCount - 1, 2)
+            case .preVote: Backoff(initialMs: electionTimeoutMs / 8, maxMs: electionTimeoutMs / 8 * 4).delayMs(afterFailures: campaignCount)
             case .vote: electionTimeoutMs / (campaignCount == 1 ? 8 : 2)
             // No other node campaigns, and the former leader must step down before it can answer.
             case .handOver: electionTimeoutMs

@@ -46,7 +46,7 @@ struct TargetCluster: Sendable {
     func connectForAccounts(creatingOn main: BlockingConnection) throws(OperationFailure) -> BlockingConnection {
         let (account, password) = (Self.accountsUser + "@localhost", "DDb-0_" + Digests.hex(Digests.sha256(key + "accounts".utf8)))
         let hash = "*" + Digests.hex(Digests.sha1(Digests.sha1(Array(password.utf8)))).uppercased()
-        let grants = (try? main.column("SHOW GRANTS FOR \(account)")) ?? []
+        let grants = (try? main.textColumn("SHOW GRANTS FOR \(account)")) ?? []
         if !grants.contains(where: { $0.contains(hash) }) {
             try main.run("GRANT ALL ON *.* TO \(account) IDENTIFIED BY PASSWORD '\(hash)' WITH GRANT OPTION")
         }
@@ -71,7 +71,7 @@ struct TargetCluster: Sendable {
     }
 
     private static func lock(_ number: Int, on connection: BlockingConnection) throws(OperationFailure) {
-        guard try connection.value("SELECT GET_LOCK('ddbnode.import.\(number)', 30)") == "1" else {
+        guard try connection.textValue("SELECT GET_LOCK('ddbnode.import.\(number)', 30)") == "1" else {
             throw .transient("an earlier statement of the import is still running")
         }
     }

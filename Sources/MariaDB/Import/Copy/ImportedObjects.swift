@@ -29,11 +29,11 @@ enum ImportedObjects {
     }
 
     private static func databases(on target: BlockingConnection) throws(OperationFailure) -> [String] {
-        try target.column("SELECT SCHEMA_NAME FROM information_schema.SCHEMATA WHERE \(Table.isImported("SCHEMA_NAME"))").map(Quoting.identifier)
+        try target.textColumn("SELECT SCHEMA_NAME FROM information_schema.SCHEMATA WHERE \(Table.isImported("SCHEMA_NAME"))").map(Quoting.identifier)
     }
 
     private static func settings(on target: BlockingConnection) throws(OperationFailure) -> [String] {
-        do throws(OperationFailure) { return try target.column("SELECT name FROM ddbnode.settings") } catch {
+        do throws(OperationFailure) { return try target.textColumn("SELECT name FROM ddbnode.settings") } catch {
             guard error.number == missingTableNumber else { throw error }
             return []
         }

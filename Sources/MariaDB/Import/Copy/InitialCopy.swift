@@ -24,10 +24,10 @@ final class InitialCopy {
         let (definitions, accounts, tables) = (try Definition.all(on: source), try Account.all(on: source), try Table.all(on: source))
         try create([.database, .sequence, .table], definitions)
         let zones = try Table.timeZoneTables(on: source)
-        let hasZones = try source.value("SELECT COUNT(*) FROM mysql.time_zone") != "0"
+        let hasZones = try source.textValue("SELECT COUNT(*) FROM mysql.time_zone") != "0"
         let snapshot = try SourceSnapshot(server, tables: tables + (hasZones ? zones : []), timeoutSeconds: 120)
         // DDL is not part of a snapshot. If the definitions are the same before and after it, they are the snapshot's.
-        func comparable(_ all: [Definition]) -> [String] { all.map { $0.quotedName + Definition.withoutCounter($0.sql) } }
+        func comparable(_ all: [Definition]) -> [[UInt8]] { all.map { $0.quotedName.utf8 + Definition.withoutCounter($0.sql) } }
         guard try comparable(Definition.all(on: source)) == comparable(definitions), try Account.all(on: source) == accounts else {
             throw .transient("the source's schema or accounts changed while the copy began")
         }
@@ -75,7 +75,9 @@ final class InitialCopy {
     /// The values are read after the snapshot. Any change since then is in the binlog, and sets the whole state again.
     private func copySequences(_ definitions: [Definition]) throws(OperationFailure) {
         for sequence in definitions where sequence.kind == .sequence {
-            let numbers = try source.rows("SELECT next_not_cached_value, cycle_count FROM \(sequence.quotedName)").joined().compactMap { Int128($0) }
+            let numbers = try source.textRows("SELECT next_not_cached_value, cycle_count FROM \(sequence.quotedName)").joined().compactMap {
+                Int128($0)
+            }
             if numbers.count == 2 { try target.run("DO SETVAL(\(sequence.quotedName), \(numbers[0]), 0, \(numbers[1]))") }
         }
     }
@@ -166,13 +168,13 @@ final class InitialCopy {
         let reserved = try Account.list(on: source).filter(\.isReserved).map(\.quotedName)
         notes.append("These accounts belong to the source's installation, and were left out: \(reserved.joined(separator: ", ")).")
         for (label, sql) in [("loadable function", "SELECT name FROM mysql.func"), ("foreign server", "SELECT Server_name FROM mysql.servers")] {
-            notes += try source.column(sql).map { "The \(label) \($0) was left out." }
+            notes += try source.textColumn(sql).map { "The \(label) \($0) was left out." }
         }
         let objects = """
             SELECT CONCAT(TABLE_SCHEMA, '.', TABLE_NAME) FROM information_schema.TABLES WHERE TABLE_SCHEMA IN ('mysql', 'sys') \
             UNION SELECT CONCAT(ROUTINE_SCHEMA, '.', ROUTINE_NAME) FROM information_schema.ROUTINES WHERE ROUTINE_SCHEMA IN ('mysql', 'sys')
             """
-        let foreign = Set(try source.column(objects)).subtracting(try cluster.connect(nil).column(objects)).sorted()
+        let foreign = Set(try source.textColumn(objects)).subtracting(try cluster.connect(nil).textColumn(objects)).sorted()
         if !foreign.isEmpty { notes.append("These objects of the system databases were left out: \(foreign.joined(separator: ", ")).") }
         if try !source.rows("SHOW DATABASES LIKE 'ddbnode'").isEmpty {
             notes.append("The database ddbnode was left out, because the cluster reserves that name.")

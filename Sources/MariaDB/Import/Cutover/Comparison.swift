@@ -1,6 +1,7 @@
 import BlockingClient
 import Dispatch
 import Synchronization
+import SystemIO
 
 /// Compares the source's objects and rows with the cluster's at one binlog position, while both sides continue.
 struct Comparison {
@@ -26,7 +27,9 @@ struct Comparison {
         let (objects, tables) = (try Definition.list(on: source).map(\.label), try Table.all(on: source))
         let snapshot = try SourceSnapshot(server, tables: tables, timeoutSeconds: Self.timeoutSeconds)
         var sums: [String: [[String]]] = [:]
-        for table in tables where !table.isTransactional { sums[table.quotedName] = try snapshot.connection(for: table).rows(table.checksumSQL) }
+        for table in tables where !table.isTransactional {
+            sums[table.quotedName] = try snapshot.connection(for: table).textRows(table.checksumSQL())
+        }
         try snapshot.unlock()
         if let follower, try !follower.follow(for: .seconds(60), until: snapshot.position) {
             throw OperationFailure("the cluster did not catch up in 60 s")
@@ -44,7 +47,7 @@ struct Comparison {
         }
         while true {
             if let result = outcome.result.withLock(\.self) { return try report(result.get()) }
-            if let follower { try follower.follow(for: .milliseconds(10)) } else { pause(milliseconds: 10) }
+            if let follower { try follower.follow(for: .milliseconds(10)) } else { SystemThread.pause(milliseconds: 10) }
         }
     }
 
@@ -57,9 +60,9 @@ struct Comparison {
         for (index, table) in tables.enumerated() {
             try status.checkInterruption()
             status["step"] = "comparing \(table.quotedName) (\(index + 1) of \(tables.count))"
-            let theirs = if let sum = sums[table.quotedName] { sum } else { try snapshot.connection(for: table).rows(table.checksumSQL) }
+            let theirs = if let sum = sums[table.quotedName] { sum } else { try snapshot.connection(for: table).textRows(table.checksumSQL()) }
             try snapshot.releaseTables()
-            let ours = try target.rows(table.checksumSQL)
+            let ours = try target.textRows(table.checksumSQL())
             try target.run("ROLLBACK TO SAVEPOINT start")
             guard ours != theirs else { continue }
             found.append(

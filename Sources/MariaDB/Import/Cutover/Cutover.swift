@@ -2,6 +2,7 @@ import AdminAPI
 import BlockingClient
 import ClusterModel
 import LocalDatabase
+import SystemIO
 
 /// Moves the writes from the source to the cluster.
 ///
@@ -20,7 +21,7 @@ struct Cutover {
     func run(reverse: Bool) throws(OperationFailure) {
         let server = try record.source(cluster)
         let source = try server.connect(timeoutSeconds: 10)
-        guard try source.rows("SHOW GLOBAL STATUS LIKE 'Slaves_running'").allSatisfy({ $0.last == "0" }) else {
+        guard try source.textRows("SHOW GLOBAL STATUS LIKE 'Slaves_running'").allSatisfy({ $0.last == "0" }) else {
             throw OperationFailure("the source is a replica; stop the writers of its primary, let it catch up, and run STOP ALL SLAVES on it")
         }
         if let follower {
@@ -77,7 +78,7 @@ struct Cutover {
         if source.isMariaDB { try Self.copyEventStatuses(from: source, to: record.connection) }
         try replication?.start()
         // A client that ignores read_only gets some time to show itself.
-        pause(milliseconds: 100)
+        SystemThread.pause(milliseconds: 100)
         guard try Self.binlogState(of: source) == state else {
             throw OperationFailure("a privileged client wrote to the source although it was read-only; ddbnode import check names the candidates")
         }
@@ -87,9 +88,9 @@ struct Cutover {
     /// The import's account has created the roles. Their administrators on the source get them, if the cluster has those accounts.
     private func handOverRoles(_ source: BlockingConnection) throws(OperationFailure) {
         let sql = "SELECT Role, User, Host FROM mysql.roles_mapping WHERE Admin_option = 'Y'"
-        let present = Set(try record.connection.rows(sql))
+        let present = Set(try record.connection.textRows(sql))
         let target = try cluster.connectForAccounts(creatingOn: record.connection)
-        for row in try source.rows(sql) where !present.contains(row) && !row[1].hasPrefix("ddbnode_") {
+        for row in try source.textRows(sql) where !present.contains(row) && !row[1].hasPrefix("ddbnode_") {
             let names = row.map(Quoting.identifier)
             try? target.run("GRANT \(names[0]) TO \(names[1])\(row[2].isEmpty ? "" : "@" + names[2]) WITH ADMIN OPTION")
         }
@@ -112,7 +113,7 @@ struct Cutover {
 
     /// The binlog does not say that a one-time event has run, and a replica disables every event that it receives.
     static func copyEventStatuses(from origin: BlockingConnection, to server: BlockingConnection) throws(OperationFailure) {
-        let statements = EventStatuses.copyingSQL(from: try origin.rows(EventStatuses.localSQL), to: try server.rows(EventStatuses.localSQL))
+        let statements = EventStatuses.copyingSQL(from: try origin.textRows(EventStatuses.localSQL), to: try server.textRows(EventStatuses.localSQL))
         // Without this privilege, an event would be changed only in part.
         if !statements.isEmpty { try server.run("SET STATEMENT sql_log_bin=0 FOR UPDATE mysql.event SET name = name WHERE FALSE") }
         for sql in statements { try server.run(sql) }
@@ -120,7 +121,7 @@ struct Cutover {
 
     /// The result changes with every transaction that the source logs.
     static func binlogState(of source: BlockingConnection) throws(OperationFailure) -> String {
-        try source.value(source.isMariaDB ? "SELECT @@GLOBAL.gtid_binlog_state" : "SELECT @@GLOBAL.gtid_executed")
+        try source.textValue(source.isMariaDB ? "SELECT @@GLOBAL.gtid_binlog_state" : "SELECT @@GLOBAL.gtid_executed")
     }
 
     /// Undoes the changes to the source. It can be repeated.

@@ -1,6 +1,7 @@
 import BlockingClient
 import ClusterModel
 import Digests
+import SystemIO
 
 /// Makes the source a stock replica of the cluster, so that applications can go back to it.
 struct ReverseReplication {
@@ -59,7 +60,7 @@ struct ReverseReplication {
     func start() throws(OperationFailure) {
         for (name, value) in Self.settings { try source.run(Self.assignment(name, value)) }
         try source.run(
-            Self.assignment("gtid_slave_pos", try target.value("SELECT @@GLOBAL.gtid_binlog_pos")),
+            Self.assignment("gtid_slave_pos", try target.textValue("SELECT @@GLOBAL.gtid_binlog_pos")),
             """
             CHANGE MASTER TO MASTER_HOST=\(Quoting.stringLiteral(address.host)), MASTER_PORT=\(address.port), MASTER_USER='\(Self.user)', \
             MASTER_PASSWORD='\(password)', MASTER_USE_GTID=slave_pos, MASTER_CONNECT_RETRY=2, MASTER_SSL=\(cluster.offersTLS ? 1 : 0), \
@@ -68,14 +69,14 @@ struct ReverseReplication {
         let deadline = ContinuousClock.now + .seconds(3)
         while let problem = try Self.problem(of: source) {
             guard ContinuousClock.now < deadline else { throw OperationFailure("the source cannot follow the cluster at \(address): \(problem)") }
-            pause(milliseconds: 10)
+            SystemThread.pause(milliseconds: 10)
         }
     }
 
     /// Points a source that has lost its node at the current master.
     static func redirect(_ source: BlockingConnection, to cluster: TargetCluster) throws(OperationFailure) {
         // These are Master_Host, Master_Port and Slave_IO_Running.
-        guard let address = cluster.mysqlAddress, let row = try source.rows("SHOW SLAVE STATUS").first, row.count > 10, row[10] == "Connecting",
+        guard let address = cluster.mysqlAddress, let row = try source.textRows("SHOW SLAVE STATUS").first, row.count > 10, row[10] == "Connecting",
             [row[1], row[3]] != [address.host, "\(address.port)"]
         else { return }
         try source.run(
@@ -85,7 +86,7 @@ struct ReverseReplication {
     /// Returns nil while the source replicates.
     static func problem(of source: BlockingConnection) throws(OperationFailure) -> String? {
         // These are Slave_IO_Running, Slave_SQL_Running, Last_IO_Errno and Last_SQL_Errno. The messages can quote rows.
-        guard let row = try source.rows("SHOW SLAVE STATUS").first, row.count > 36 else { return "its replication has been reset" }
+        guard let row = try source.textRows("SHOW SLAVE STATUS").first, row.count > 36 else { return "its replication has been reset" }
         guard row[10] != "Yes" || row[11] != "Yes" else { return nil }
         return "its replication does not run (I/O error \(row[34]), SQL error \(row[36])); see SHOW SLAVE STATUS there"
     }
@@ -94,17 +95,17 @@ struct ReverseReplication {
     static func drain(_ source: BlockingConnection, from target: BlockingConnection) throws(OperationFailure) {
         let deadline = ContinuousClock.now + .seconds(30)
         while ContinuousClock.now < deadline {
-            let position = try target.value("SELECT @@GLOBAL.gtid_binlog_pos")
-            let hasApplied = try source.value("SELECT MASTER_GTID_WAIT(\(Quoting.stringLiteral(position)), 1)") == "0"
+            let position = try target.textValue("SELECT @@GLOBAL.gtid_binlog_pos")
+            let hasApplied = try source.textValue("SELECT MASTER_GTID_WAIT(\(Quoting.stringLiteral(position)), 1)") == "0"
             // InnoDB refreshes its list of transactions at most ten times a second.
-            pause(milliseconds: 300)
-            let running = try target.value(
+            SystemThread.pause(milliseconds: 300)
+            let running = try target.textValue(
                 """
                 SELECT COUNT(*) FROM information_schema.PROCESSLIST LEFT JOIN information_schema.INNODB_TRX ON trx_mysql_thread_id = ID \
                 WHERE COMMAND IN ('Query', 'Execute', 'Bulk_execute', 'Connect') AND USER NOT IN ('ddbnode_admin', 'system user') \
                 AND (trx_is_read_only IS NULL OR trx_is_read_only = 0)
                 """)
-            if hasApplied, running == "0", try target.value("SELECT @@GLOBAL.gtid_binlog_pos") == position { return }
+            if hasApplied, running == "0", try target.textValue("SELECT @@GLOBAL.gtid_binlog_pos") == position { return }
         }
         throw OperationFailure(
             "the source did not catch up in 30 s: \(try problem(of: source) ?? "it lags, or a long statement runs on the cluster")")

@@ -34,9 +34,9 @@ final class BinlogFollower {
         guard let position = SourcePosition(record[.position]) else { throw OperationFailure("the import has no position; run ddbnode import abort") }
         (self.cluster, self.record, batchEnd) = (cluster, record, (position, UInt32(record[.fileCreated])))
         translator = BinlogTranslator(at: position, fileCreated: batchEnd.fileCreated) { Digests.crc32($0, $1) }
-        packetBytesMax = Int(try record.connection.value("SELECT @@max_allowed_packet")) ?? 0
+        packetBytesMax = Int(try record.connection.textValue("SELECT @@max_allowed_packet")) ?? 0
         stream = try record.source(cluster).connect(timeoutSeconds: 15)
-        clockOffset = (Int(try stream.value("SELECT UNIX_TIMESTAMP()")) ?? 0) - time(nil)
+        clockOffset = (Int(try stream.textValue("SELECT UNIX_TIMESTAMP()")) ?? 0) - time(nil)
         try stream.run(
             "SET @master_binlog_checksum=@@GLOBAL.binlog_checksum, @mariadb_slave_capability=4, @master_heartbeat_period=\(Self.heartbeatNanoseconds)"
         )

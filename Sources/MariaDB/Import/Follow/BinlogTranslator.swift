@@ -73,7 +73,7 @@ struct BinlogTranslator {
             return []
         case _ where header.type.carriesRows: return try rows(event, tableID: Array(body.prefix(6)))
         case .xid: return boundary(header)
-        case .query: return try statement(event, body, header)
+        case .query: return try statement(event, header)
         case .queryCompressed: throw unsupported("a compressed statement", "set log_bin_compress=OFF")
         case .incident: throw unsupported("a gap", "see the source's error log")
         case .intvar, .rand, .userVar, .beginLoadQuery: throw statementFormat
@@ -133,19 +133,13 @@ struct BinlogTranslator {
         return [.rows(map.event + ending)]
     }
 
-    /// Source: https://mariadb.com/kb/en/query_event/
-    private mutating func statement(_ event: [UInt8], _ body: [UInt8], _ header: EventHeader) throws(OperationFailure) -> [Step] {
-        guard body.count > 13 else { throw damaged }
-        let rest = body.dropFirst(13 + Int(body[11]) + Int(body[12]) << 8)
-        let statement = SourceStatement(
-            database: String(decoding: rest.prefix(Int(body[8])), as: UTF8.self),
-            sql: String(decoding: rest.dropFirst(Int(body[8]) + 1), as: UTF8.self),
-            event: event)
+    private mutating func statement(_ event: [UInt8], _ header: EventHeader) throws(OperationFailure) -> [Step] {
+        guard let statement = SourceStatement(event: event, hasChecksum: trailerBytes > 0) else { throw damaged }
         let steps: [Step]
         switch statement.treatment {
         case .commit: return boundary(header)
         case .rollback: return [.discard] + boundary(header)
-        case .savepoint: return [.savepoint(statement.sql)]
+        case .savepoint: return [.savepoint(statement.text)]
         case .unsupported: throw statementFormat
         case .ignored: steps = []
         case .leftOut: steps = [.leftOut("A \(statement.summary) statement about the source's own accounts or system tables was left out.")]

@@ -57,9 +57,9 @@ struct DefinitionApplier {
         if reason == nil {
             let connection = try cluster.connectForAccounts(creatingOn: record.connection)
             // The default database may have been dropped, and then the statement does not need it.
-            try? connection.run("USE \(Quoting.identifier(statement.database))")
+            try? connection.run("USE \(Quoting.identifier(statement.query.database))")
             try connection.run("SET SESSION sql_mode='\((["NO_AUTO_CREATE_USER"] + statement.quotingModes).joined(separator: ","))'")
-            do throws(OperationFailure) { try connection.run(statement.sql) } catch {
+            do throws(OperationFailure) { try connection.run(statement.text) } catch {
                 if error.isTransient { throw error }
                 reason = "the cluster refuses it with error \(error.number), or had run it before a failover"
             }
@@ -69,15 +69,17 @@ struct DefinitionApplier {
     }
 
     private func fingerprint(of statement: SourceStatement) throws(OperationFailure) -> String {
-        let (target, text) = (record.connection, statement.sql.lowercased().replacing("``", with: "`"))
-        let tables = try target.rows(
+        let (target, text) = (record.connection, statement.text.lowercased().replacing("``", with: "`"))
+        let tables = try target.textRows(
             "SELECT TABLE_SCHEMA, TABLE_NAME FROM information_schema.TABLES WHERE \(Table.isImported("TABLE_SCHEMA")) AND TABLE_TYPE <> 'VIEW'")
         var parts: [String] = []
         // A statement in another character set may name any table.
         for row in tables where text.contains(row[1].lowercased()) || text.contains("\u{FFFD}") {
             let name = row.map(Quoting.identifier).joined(separator: ".")
-            let definition = Definition.withoutCounter(try target.rows("SHOW CREATE TABLE \(name)").first?.last ?? "")
-            parts.append(name + definition + (statement.maySwapTables ? try target.rows("CHECKSUM TABLE \(name)").first?.last ?? "" : ""))
+            // A neighbouring release may compare this fingerprint after a failover, and computes it from text.
+            let created: DDLText = DDLText(try target.rows("SHOW CREATE TABLE \(name)").first, column: 1)
+            let definition: String = String(decoding: Definition.withoutCounter(created), as: UTF8.self)
+            parts.append(name + definition + (statement.maySwapTables ? try target.textRows("CHECKSUM TABLE \(name)").first?.last ?? "" : ""))
         }
         return Digests.hex(Digests.sha256(Array(parts.sorted().joined(separator: "\n").utf8)))
     }

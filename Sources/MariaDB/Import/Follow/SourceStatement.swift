@@ -1,5 +1,7 @@
 import BinlogFormat
 import BlockingClient
+import ClusterModel
+import StatementGate
 
 /// A statement in the source's binlog, and what the import does with it.
 struct SourceStatement: Equatable {
@@ -15,70 +17,70 @@ struct SourceStatement: Equatable {
         case unsupported
     }
 
-    let database: String
-    let sql: String
+    private static let installationUsers: Set<String> = ["root", "mysql", "mariadb.sys", "debian-sys-maint"]
+    private static let localHosts: Set<String> = ["localhost", "127.0.0.1", "::1"]
+    private static let convertedEngines: Set<String> = Set(Definition.convertedEngines.map { $0.lowercased() } + ["heap"])
+
     let event: [UInt8]
+    let query: QueryEvent
+    private let mode: LexicalMode
+    private let statement: LoggedStatement
 
-    /// The words of the statement's beginning in upper case, without comments. The content of an executable comment counts.
-    private var words: [String] {
-        let code = String(sql.prefix(4096)).replacing(/(?s)\/\*(?![!M]).*?\*\/|(?m)(?:--\s|#)[^\n]*/, with: " ").replacing(/\/\*M?!\d*/, with: " ")
-        let all = code.uppercased().split { !$0.isLetter && !$0.isNumber && $0 != "_" }.map(String.init)
-        return all.starts(with: ["SET", "STATEMENT"]) ? Array(all.drop { $0 != "FOR" }.dropFirst()) : all
+    /// Returns nil if the event is malformed.
+    init?(event: [UInt8], hasChecksum: Bool) {
+        guard let query = event.withUnsafeBytes({ QueryEvent($0, hasChecksum: hasChecksum) }) else { return nil }
+        self.event = event
+        self.query = query
+        mode = LexicalMode(sqlModeBits: query.sqlMode, clientCollationID: query.clientCollationID)
+        statement = LoggedStatement(query.sql, database: query.database, mode: mode)
     }
 
-    /// The flags of the session's `sql_mode` that change how the text is read. They are in the event's second status variable.
+    static func == (left: SourceStatement, right: SourceStatement) -> Bool { left.event == right.event }
+
+    /// The flags of the session's `sql_mode` that change how the text is read.
     var quotingModes: [String] {
-        let variables = Array(event.dropFirst(EventHeader.byteCount + 13).prefix(14))
-        guard variables.count == 14, variables[0] == 0, variables[5] == 1 else { return [] }
-        return (variables[6] & 0x04 == 0 ? [] : ["ANSI_QUOTES"]) + (variables[8] & 0x10 == 0 ? [] : ["NO_BACKSLASH_ESCAPES"])
+        (mode.ansiQuotes ? ["ANSI_QUOTES"] : []) + (mode.noBackslashEscapes ? ["NO_BACKSLASH_ESCAPES"] : [])
     }
 
-    /// The first words, which name the kind of statement and reveal no value.
-    var summary: String { words.prefix(2).joined(separator: " ") }
+    var text: String { String(decoding: query.sql, as: UTF8.self) }
+    var summary: String { statement.summary }
+    /// Whether only the rows of its tables show whether the statement has run.
+    var maySwapTables: Bool { statement.maySwapTables }
+
+    var mayChooseEngine: Bool {
+        statement.mentions { $0 == "table" } && statement.mentions(where: Self.convertedEngines.contains)
+    }
 
     var treatment: Treatment {
-        if sql == "COMMIT" { return .commit }
-        let words = self.words
-        let (verb, object) = (words.first ?? "", words.dropFirst().first { !["OR", "REPLACE"].contains($0) } ?? "")
-        switch verb {
-        case "BEGIN", "ANALYZE", "OPTIMIZE", "REPAIR", "FLUSH": return .ignored
-        case "SAVEPOINT": return .savepoint
-        case "ROLLBACK": return object == "TO" ? .savepoint : .rollback
-        case "GRANT", "REVOKE", "SET": return namesReservedAccount ? .leftOut : .account
-        case "CREATE", "ALTER", "DROP", "RENAME", "TRUNCATE":
-            if ["USER", "ROLE"].contains(object) { return namesReservedAccount ? .leftOut : .account }
-            let isMaintenance = zip(words, words.dropFirst()).contains {
-                ["ANALYZE", "OPTIMIZE", "REPAIR", "CHECK"].contains($0) && $1 == "PARTITION"
-            }
-            if object == "TEMPORARY" || verb == "ALTER" && isMaintenance { return .ignored }
-            return changesSystemTable ? .leftOut : .definition
-        default: return .unsupported
+        switch statement.kind {
+        case .commit: .commit
+        case .rollback: .rollback
+        case .savepoint: .savepoint
+        case .begin, .maintenance, .temporaryTable: .ignored
+        case .accounts: namesReservedAccount ? .leftOut : .account
+        case .definition: changesSystemTable ? .leftOut : .definition
+        case .other: .unsupported
         }
     }
 
-    /// Whether the statement names an account, which is given as `user`@`host` in backquotes.
+    /// - Parameter account: the quoted name of an account, with its host.
     func names(account: String) -> Bool {
-        let mentions = sql.matches(of: /(?i)(?:\b(?:TO|FROM|USER|FOR|EXISTS)\s|,)\s*['"`]?([\w.$-]*)['"`]?(?:\s*@\s*['"`]?([^'"`\s,]*))?/)
-        return mentions.contains { "`\($0.1)`@`\($0.2 ?? "%")`" == account }
-    }
-
-    private var namesReservedAccount: Bool {
-        sql.contains(/(?i)\b(root|mysql|mariadb\.sys|debian-sys-maint)['"`]?\s*@\s*['"`]?(localhost|127\.0\.0\.1|::1)|\bddbnode_|\bCURRENT_USER\b/)
-    }
-
-    private var changesSystemTable: Bool {
-        let pattern =
-            /(?i)^\s*(?:TRUNCATE(?:\s+TABLE)?|(?:CREATE|ALTER|DROP)\s+(?:OR\s+REPLACE\s+)?TABLE)\s+(?:IF\s+(?:NOT\s+)?EXISTS\s+)?(?:`?([^`.\s]+)`?\.)?`?(\w*)/
-        guard let match = sql.firstMatch(of: pattern) else { return false }
-        return !Self.isImported(database: match.1.map(String.init) ?? database, table: String(match.2))
+        statement.accounts.contains { Quoting.identifier($0.user) + "@" + Quoting.identifier($0.host ?? "%") == account }
     }
 
     static func isImported(database: String, table: String) -> Bool {
         !Table.systemDatabases.contains(database) || database == "mysql" && table.hasPrefix("time_zone")
     }
 
-    /// Whether the statement can exchange two tables of the same definition, so that only their rows show whether it has run.
-    var maySwapTables: Bool { words.starts(with: ["RENAME"]) && sql.contains(",") || words.contains("EXCHANGE") }
+    private var namesReservedAccount: Bool {
+        statement.mentions { $0.hasPrefix("ddbnode_") || $0 == "current_user" }
+            || statement.accounts.contains {
+                Self.installationUsers.contains($0.user.lowercased()) && Self.localHosts.contains($0.host?.lowercased() ?? "")
+            }
+    }
 
-    var mayChooseEngine: Bool { words.contains("TABLE") && sql.contains(/(?i)\b(MyISAM|Aria|MEMORY|HEAP|ARCHIVE|CSV)\b/) }
+    private var changesSystemTable: Bool {
+        guard statement.verb != "rename", let object = statement.objects.first, let table = object.table else { return false }
+        return !Self.isImported(database: object.database, table: table)
+    }
 }

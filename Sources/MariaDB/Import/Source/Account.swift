@@ -21,7 +21,7 @@ struct Account: Equatable, Sendable {
 
     /// Returns the accounts without their statements, roles first.
     static func list(on server: BlockingConnection) throws(OperationFailure) -> [Account] {
-        try server.rows("SELECT User, Host, \(server.isMariaDB ? "is_role" : "'N'"), plugin FROM mysql.user ORDER BY 1, 2").map {
+        try server.textRows("SELECT User, Host, \(server.isMariaDB ? "is_role" : "'N'"), plugin FROM mysql.user ORDER BY 1, 2").map {
             Account(user: $0[0], host: $0[1], isRole: $0[2] == "Y", plugin: $0[3])
         }.sorted { $0.isRole && !$1.isRole }
     }
@@ -33,11 +33,11 @@ struct Account: Equatable, Sendable {
     }
 
     private mutating func read(from source: BlockingConnection) throws(OperationFailure) {
-        grants = try source.column("SHOW GRANTS FOR \(quotedName)")
+        grants = try source.textColumn("SHOW GRANTS FOR \(quotedName)")
         guard source.isMariaDB else { return try readMySQLAccount(from: source) }
 
         guard !isRole else { return createSQL = "CREATE ROLE \(quotedName)" }
-        let statements = try source.column("SHOW CREATE USER \(quotedName)")
+        let statements = try source.textColumn("SHOW CREATE USER \(quotedName)")
         createSQL = statements.first ?? ""
         // A grant repeats the password, which renews it.
         grants += statements.filter { $0.contains(" PASSWORD EXPIRE") }.map { $0.replacing(/^CREATE USER/, with: "ALTER USER") }
@@ -46,7 +46,8 @@ struct Account: Equatable, Sendable {
     /// MariaDB can verify only MySQL's native password hashes. Any other account is locked until it gets a new password.
     private mutating func readMySQLAccount(from source: BlockingConnection) throws(OperationFailure) {
         let condition = "User = \(Quoting.stringLiteral(user)) AND Host = \(Quoting.stringLiteral(host))"
-        let row = try source.rows("SELECT authentication_string, account_locked, ssl_type FROM mysql.user WHERE \(condition)").first ?? ["", "Y", ""]
+        let row =
+            try source.textRows("SELECT authentication_string, account_locked, ssl_type FROM mysql.user WHERE \(condition)").first ?? ["", "Y", ""]
         let isNative = plugin == "mysql_native_password"
         createSQL =
             "CREATE USER \(quotedName)" + (isNative ? " IDENTIFIED BY PASSWORD \(Quoting.stringLiteral(row[0]))" : "")

@@ -16,7 +16,7 @@ struct Definition: Equatable, Sendable {
     let kind: Kind
     let database: String
     let name: String
-    var sql: String = ""
+    var sql: DDLText = DDLText([])
     /// Session variables and their values.
     var session: [String: String] = [:]
 
@@ -24,7 +24,9 @@ struct Definition: Equatable, Sendable {
     var label: String { "\(kind.rawValue.lowercased()) \(quotedName)" }
 
     /// Writes change this part of a table's definition.
-    static func withoutCounter(_ sql: String) -> String { sql.replacing(/(\n\) ENGINE=\w+) AUTO_INCREMENT=\d+/) { $0.1 } }
+    static func withoutCounter(_ sql: DDLText) -> [UInt8] {
+        sql.editing { $0.replacing(/(\n\) ENGINE=\w+) AUTO_INCREMENT=\d+/) { $0.1 } }.bytes
+    }
 
     /// Returns the objects without their statements.
     static func list(on server: BlockingConnection) throws(OperationFailure) -> [Definition] {
@@ -37,7 +39,7 @@ struct Definition: Equatable, Sendable {
         ]
         var rows: [[String]] = []
         for (fields, view, database, order) in queries {
-            rows += try server.rows("SELECT \(fields) FROM information_schema.\(view) WHERE \(Table.isImported(database)) ORDER BY \(order)")
+            rows += try server.textRows("SELECT \(fields) FROM information_schema.\(view) WHERE \(Table.isImported(database)) ORDER BY \(order)")
         }
         // A file system's lost+found appears as a database.
         return Kind.allCases.flatMap { kind in
@@ -52,18 +54,20 @@ struct Definition: Equatable, Sendable {
     }
 
     private mutating func read(from source: BlockingConnection) throws(OperationFailure) {
-        let row = try source.rows("SHOW CREATE \(kind.rawValue) \(quotedName)").first ?? []
-        func field(_ index: Int) -> String { index < row.count ? row[index] : "" }
-        switch kind {
-        case .database, .sequence, .table: sql = field(1)
-        case .view: (sql, session) = (field(1), ["collation_connection": field(3)])
-        case .event: (sql, session) = (field(3), ["sql_mode": field(1), "time_zone": field(2), "collation_connection": field(5)])
-        default: (sql, session) = (field(2), ["sql_mode": field(1), "collation_connection": field(4)])
-        }
-        guard !sql.isEmpty else { throw OperationFailure("the source hides the definition of the \(label); grant the account SELECT ON *.*") }
-        if kind == .table || kind == .sequence { sql = Self.withInnoDB(sql) }
+        let row: BlockingConnection.Row = try source.rows("SHOW CREATE \(kind.rawValue) \(quotedName)").first ?? []
+        let columns: (statement: Int, session: [String: Int]) =
+            switch kind {
+            case .database, .sequence, .table: (1, [:])
+            case .view: (1, ["collation_connection": 3])
+            case .event: (3, ["sql_mode": 1, "time_zone": 2, "collation_connection": 5])
+            case .package, .packageBody, .function, .procedure, .trigger: (2, ["sql_mode": 1, "collation_connection": 4])
+            }
+        sql = DDLText(row, column: columns.statement)
+        session = columns.session.mapValues { String(decoding: $0 < row.count ? row[$0] ?? [] : [], as: UTF8.self) }
+        guard !sql.bytes.isEmpty else { throw OperationFailure("the source hides the definition of the \(label); grant the account SELECT ON *.*") }
+        if kind == .table || kind == .sequence { sql = sql.editing(Self.withInnoDB) }
         guard !source.isMariaDB else { return }
-        sql = Self.withMariaDBCollations(sql)
+        sql = sql.editing(Self.withMariaDBCollations)
         session = session.mapValues(Self.withMariaDBCollations)
     }
 
@@ -87,9 +91,13 @@ struct Definition: Equatable, Sendable {
 
     /// The connection's session is changed, so it must serve no other purpose.
     func create(on target: BlockingConnection) throws(OperationFailure) {
-        guard kind != .database else { return try target.run("DROP DATABASE IF EXISTS \(quotedName)", sql) }
+        guard kind != .database else {
+            try target.run("DROP DATABASE IF EXISTS \(quotedName)")
+            return try target.run(bytes: sql.bytes)
+        }
         let defaults = ["sql_mode": "NO_ENGINE_SUBSTITUTION", "time_zone": "+00:00", "collation_connection": "utf8mb4_general_ci"]
         let assignments = defaults.merging(session) { $1 }.map { "\($0)=\(Quoting.stringLiteral($1))" }
-        try target.run("USE \(Quoting.identifier(database))", "SET SESSION " + assignments.joined(separator: ", "), sql)
+        try target.run("USE \(Quoting.identifier(database))", "SET SESSION " + assignments.joined(separator: ", "))
+        try target.run(bytes: sql.bytes)
     }
 }

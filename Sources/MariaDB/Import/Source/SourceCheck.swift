@@ -54,9 +54,9 @@ struct SourceCheck {
 
     /// Returns whether the account may read everything.
     private mutating func checkPrivileges() throws(OperationFailure) -> Bool {
-        let lists = try source.column("SHOW GRANTS").compactMap { $0.prefixMatch(of: /GRANT ([A-Z_, ]+) ON \*\.\* TO/)?.1 }
+        let lists = try source.textColumn("SHOW GRANTS").compactMap { $0.prefixMatch(of: /GRANT ([A-Z_, ]+) ON \*\.\* TO/)?.1 }
         let held = Set(lists.flatMap { $0.split(separator: ",") }.map { String($0.drop { $0 == " " }) })
-        let current = try source.value("SELECT CURRENT_USER()")
+        let current = try source.textValue("SELECT CURRENT_USER()")
         let at = current.lastIndex(of: "@") ?? current.endIndex
         let account = Quoting.identifier(String(current[..<at])) + "@" + Quoting.identifier(String(current[at...].dropFirst()))
         let needs: [(Severity, String, [String])] = [
@@ -114,7 +114,7 @@ struct SourceCheck {
                 .obstacle, "log_slave_updates", "The source does not log other servers' writes.",
                 "Add log_slave_updates to its my.cnf, and restart it.")
         }
-        if let row = try? source.rows("SHOW MASTER STATUS").first, row.dropFirst(2).contains(where: { !$0.isEmpty }) {
+        if let row = try? source.textRows("SHOW MASTER STATUS").first, row.dropFirst(2).contains(where: { !$0.isEmpty }) {
             add(
                 .obstacle, "binlog-filter", "The source filters its binlog.",
                 "Remove binlog_do_db and binlog_ignore_db from its my.cnf, and restart it.")
@@ -160,7 +160,7 @@ struct SourceCheck {
                 add(.obstacle, "versioning", "The table \(name) is versioned by transaction IDs.", "ALTER TABLE \(name) DROP SYSTEM VERSIONING;")
             }
         }
-        let collations = try source.column(
+        let collations = try source.textColumn(
             "SELECT DISTINCT COLLATION_NAME FROM information_schema.COLUMNS WHERE COLLATION_NAME IS NOT NULL AND \(Table.isImported("TABLE_SCHEMA"))")
         for collation in collations {
             let mapped = source.isMariaDB ? collation : Definition.withMariaDBCollations(collation)
@@ -173,7 +173,7 @@ struct SourceCheck {
                     "Test the application's queries.")
             }
         }
-        let suspects = try source.column(
+        let suspects = try source.textColumn(
             """
             SELECT CONCAT_WS('.', TABLE_SCHEMA, TABLE_NAME, COLUMN_NAME) FROM information_schema.COLUMNS WHERE CHARACTER_SET_NAME = 'utf8mb4' \
             AND CONCAT_WS('', COLUMN_TYPE, COLUMN_DEFAULT) LIKE '%?%' AND \(Table.isImported("TABLE_SCHEMA"))
@@ -195,7 +195,7 @@ struct SourceCheck {
 
     /// Lets the cluster's InnoDB judge the definition. A temporary table cannot have partitions or full-text indexes, so those stay unchecked.
     private mutating func checkConversion(_ table: Table) throws(OperationFailure) {
-        let sql = Definition.withInnoDB(try source.rows("SHOW CREATE TABLE \(table.quotedName)").first?.last ?? "")
+        let sql = Definition.withInnoDB(try source.textRows("SHOW CREATE TABLE \(table.quotedName)").first?.last ?? "")
         guard let body = sql.firstRange(of: " (\n") else { return }
         do throws(OperationFailure) {
             let create = "SET STATEMENT innodb_strict_mode=1 FOR CREATE TEMPORARY TABLE mysql.ddbnode_check" + sql[body.lowerBound...]
@@ -222,14 +222,14 @@ struct SourceCheck {
             return
         }
         let sql = "SELECT PLUGIN_NAME, PLUGIN_LIBRARY FROM information_schema.PLUGINS WHERE PLUGIN_STATUS = 'ACTIVE' AND PLUGIN_LIBRARY IS NOT NULL"
-        let present = try target.dictionary(sql)
-        for (plugin, library) in try source.dictionary(sql).sorted(by: <) where present[plugin] == nil && !library.hasPrefix("provider_") {
+        let present = try target.textDictionary(sql)
+        for (plugin, library) in try source.textDictionary(sql).sorted(by: <) where present[plugin] == nil && !library.hasPrefix("provider_") {
             add(
                 accounts.contains { $0.plugin == plugin } ? .obstacle : .warning, "plugin",
                 "The source has the plugin \(plugin), and the cluster has not.",
                 "Add \"plugin_load_add\": \"\(library)\" to database.options on all nodes, then run ddbnode restart --rolling.")
         }
-        let connected = try source.column(
+        let connected = try source.textColumn(
             """
             SELECT DISTINCT p.USER FROM information_schema.PROCESSLIST p JOIN information_schema.USER_PRIVILEGES g \
             ON LEFT(g.GRANTEE, CHAR_LENGTH(p.USER) + 3) = CONCAT('''', p.USER, '''@') \
@@ -254,7 +254,7 @@ struct SourceCheck {
         ]
         for (kind, database, object, view, condition) in queries {
             let sql = "SELECT \(database), \(object), DEFINER FROM information_schema.\(view) WHERE \(Table.isImported(database)) AND \(condition)"
-            for row in try source.rows(sql) where missing.contains(row[2]) {
+            for row in try source.textRows(sql) where missing.contains(row[2]) {
                 add(
                     .obstacle, "definer",
                     "The \(kind) \(Quoting.identifier(row[0])).\(Quoting.identifier(row[1])) runs as \(row[2]), an account that is not imported.",
@@ -266,7 +266,7 @@ struct SourceCheck {
     /// Returns the other defaults of sessions that the source's operator has set, and that a node accepts as options.
     private func changedSessionDefaults() throws(OperationFailure) -> [String] {
         let covered = Self.copiedVariables + Self.configuredVariables + ["max_allowed_packet", "transaction_isolation"]
-        return try source.column(
+        return try source.textColumn(
             """
             SELECT LOWER(VARIABLE_NAME) FROM information_schema.SYSTEM_VARIABLES WHERE VARIABLE_SCOPE = 'SESSION' \
             AND GLOBAL_VALUE_ORIGIN IN ('SQL', 'CONFIG', 'COMMAND-LINE') AND COMMAND_LINE_ARGUMENT IS NOT NULL ORDER BY 1

@@ -14,7 +14,7 @@ final class SourceSnapshot: Sendable {
         let locked = tables.filter { !$0.isTransactional }.map { $0.quotedName + " READ" }
         if !locked.isEmpty { try lockHolder.run("LOCK TABLES " + locked.joined(separator: ", ")) }
         try transaction.run("START TRANSACTION WITH CONSISTENT SNAPSHOT", "SAVEPOINT start")
-        let status = try transaction.dictionary("SHOW SESSION STATUS LIKE 'Binlog\\_snapshot\\_%'")
+        let status = try transaction.textDictionary("SHOW SESSION STATUS LIKE 'Binlog\\_snapshot\\_%'")
         position = SourcePosition("\(status["Binlog_snapshot_file"] ?? ""):\(status["Binlog_snapshot_position"] ?? "")")
         // Values arrive in their columns' own character sets.
         for connection in [transaction, lockHolder] { try connection.run("SET SESSION character_set_results=binary") }

@@ -1,12 +1,10 @@
+import ClusterModel
 import EventLoop
 
-/// Exponential backoff between attempts to connect to a database.
+/// Schedules the next attempt to connect to a database.
 final class ReconnectBackoff {
-    private static let initialDelayMs = 20
-    private static let delayMsMax = 1000
-
     private let loop: EventLoop
-    private var nextDelayMs = initialDelayMs
+    private var backoff: Backoff = Backoff(initialMs: 20, maxMs: 1000)
     private var timer: TimerID?
     /// The error of the last attempt, or nil if it succeeded.
     private(set) var lastError: DatabaseError?
@@ -14,7 +12,7 @@ final class ReconnectBackoff {
 
     init(_ loop: EventLoop) { self.loop = loop }
 
-    func resetDelay() { nextDelayMs = Self.initialDelayMs }
+    func resetDelay() { backoff.reset() }
 
     func recordSuccess() {
         lastError = nil
@@ -25,11 +23,10 @@ final class ReconnectBackoff {
     func recordFailure(_ error: DatabaseError, next: @escaping () -> Void) {
         self.lastError = error
         guard timer == nil else { return }
-        timer = loop.after(milliseconds: nextDelayMs) { [weak self] in
+        timer = loop.after(milliseconds: backoff.next()) { [weak self] in
             self?.timer = nil
             next()
         }
-        nextDelayMs = min(nextDelayMs * 2, Self.delayMsMax)
     }
 
     func cancelRetry() { loop.cancel(timer) }

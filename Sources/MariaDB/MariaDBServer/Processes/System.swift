@@ -14,10 +14,24 @@ enum System {
         }
     }
 
-    static func monotonicMs() -> UInt64 {
-        var now = timespec()
-        clock_gettime(CLOCK_MONOTONIC, &now)
-        return UInt64(now.tv_sec) * 1000 + UInt64(now.tv_nsec) / 1_000_000
+    /// Gives the error of a `SystemIO` operation its context.
+    static func attempt<Value>(
+        _ trying: String, _ path: String, _ body: () throws(SystemError) -> Value
+    ) throws(MariaDBServerError) -> Value {
+        do throws(SystemError) { return try body() } catch { throw .system(trying: trying, path: path, code: error.code) }
+    }
+
+    /// Starts a program whose errors, and by default its output too, go to the log.
+    static func start(
+        _ command: ProcessCommand, input: Int32 = -1, output: Int32 = -1, log: ServerLog
+    ) throws(MariaDBServerError) -> ChildProcess {
+        try attempt("run", command.program) { () throws(SystemError) in
+            try ChildProcess(command, input: input, output: output, errors: log.descriptor)
+        }
+    }
+
+    static func makePipe(bytes: Int32) throws(MariaDBServerError) -> PipeEnd.Pair {
+        try attempt("create", "a pipe") { () throws(SystemError) in try PipeEnd.makePipe(bytes: bytes) }
     }
 
     static func exists(_ path: String) -> Bool {
@@ -26,16 +40,11 @@ enum System {
 
     /// Creates the directory and any missing parents, with mode 0700.
     static func makeDirectory(_ path: String) throws(MariaDBServerError) {
-        if isDirectory(path) { return }
+        if FileTree.isDirectory(path) { return }
         if let slash = path.lastIndex(of: "/"), slash != path.startIndex { try makeDirectory(String(path[..<slash])) }
-        if mkdir(path, 0o700) != 0, errno != EEXIST || !isDirectory(path) {
+        if mkdir(path, 0o700) != 0, errno != EEXIST || !FileTree.isDirectory(path) {
             throw .system(trying: "create the directory", path: path, code: errno)
         }
-    }
-
-    static func isDirectory(_ path: String) -> Bool {
-        var status = stat()
-        return stat(path, &status) == 0 && status.st_mode & S_IFMT == S_IFDIR
     }
 
     /// Returns the entries of a directory except `.` and `..`, or none if it is unreadable.
@@ -53,14 +62,7 @@ enum System {
 
     /// Removes a file or a directory tree without following symbolic links. A missing path is not an error.
     static func removeTree(_ path: String) throws(MariaDBServerError) {
-        var status = stat()
-        guard lstat(path, &status) == 0 else { return }
-        if status.st_mode & S_IFMT == S_IFDIR {
-            for name in entries(of: path) { try removeTree(path + "/" + name) }
-            try call("remove", path) { rmdir(path) }
-        } else {
-            try call("remove", path) { unlink(path) }
-        }
+        try attempt("remove", path) { () throws(SystemError) in try FileTree.remove(path) }
     }
 
     /// Reads at most `bytesMax` bytes from `offset`. Returns nil if the file is unreadable.
@@ -94,7 +96,7 @@ enum System {
         var files = 0
         for name in entries(of: directory) {
             let path = directory + "/" + name
-            if isDirectory(path) {
+            if FileTree.isDirectory(path) {
                 files += startWriteback(of: path)
             } else {
                 files += 1

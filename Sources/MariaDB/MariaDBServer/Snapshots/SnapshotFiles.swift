@@ -43,19 +43,9 @@ package struct SnapshotFiles: Sendable {
 
     /// Removes the files specific to the source server, writes the position marker and syncs the snapshot to disk.
     func finalizeIncoming(_ position: Position) throws(MariaDBServerError) {
-        for name in System.entries(of: paths.incomingSnapshotDirectory) where Self.isSourceServerFile(name) {
-            let path = paths.incomingSnapshotDirectory + "/" + name
-            // A directory is a user's database, whatever its name.
-            if !System.isDirectory(path) { try System.removeTree(path) }
-        }
+        try BackupUnpacker.removeSourceServerFiles(in: paths.incomingSnapshotDirectory)
         try PositionFile.write(paths.incomingSnapshotDirectory + "/" + Self.markerName, position)
         try System.syncFileSystem(of: paths.incomingSnapshotDirectory)
-    }
-
-    /// Matches the source server's logs, positions and identity files, and the metadata that mariadb-backup leaves.
-    private static func isSourceServerFile(_ name: String) -> Bool {
-        ["binlog.", "relay", "master", "multi-master", "xtrabackup_", "mariadb_backup_", "backup-my.cnf", "auto.cnf", "tc.log", "mariadb.pid"]
-            .contains { name.hasPrefix($0) }
     }
 
     /// Replaces the database's files with the complete snapshot and keeps the old ones. The server must be stopped.

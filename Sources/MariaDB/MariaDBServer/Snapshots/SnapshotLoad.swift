@@ -5,6 +5,7 @@ import SystemIO
 /// `cancel()`, or releasing the instance, kills the client. All work runs on a dedicated thread.
 package final class SnapshotLoad: Sendable {
     private let dataDirectory: String
+    private let programs: MariaDBPrograms
     private let login: ServerLogin
     private let onEnd: @Sendable (MariaDBServerError?) -> Void
     private let stopRequest = StopRequest()
@@ -12,8 +13,9 @@ package final class SnapshotLoad: Sendable {
     /// - Parameters:
     ///   - directory: the absolute path of the node's data directory.
     ///   - onEnd: called on the load's thread with the error, or nil on success. Not called after `cancel()`.
-    package init(directory: String, _ login: ServerLogin, onEnd: @escaping @Sendable (MariaDBServerError?) -> Void) {
+    package init(directory: String, programs: MariaDBPrograms, _ login: ServerLogin, onEnd: @escaping @Sendable (MariaDBServerError?) -> Void) {
         self.dataDirectory = directory
+        self.programs = programs
         self.login = login
         self.onEnd = onEnd
     }
@@ -23,16 +25,17 @@ package final class SnapshotLoad: Sendable {
     package func cancel() { stopRequest.signal() }
 
     package func start() {
-        let (directory, login, stop, onEnd) = (dataDirectory, login, stopRequest, onEnd)
-        SystemThread.run(failed: { onEnd($0) }) { () throws(MariaDBServerError) in
-            if try Self.run(directory, login, stop) { onEnd(nil) }
+        SystemThread.run(failed: onEnd) { [dataDirectory, programs, login, stopRequest, onEnd] () throws(MariaDBServerError) in
+            if try Self.run(dataDirectory, programs, login, stopRequest) { onEnd(nil) }
         }
     }
 
     /// Returns false if a stop was requested.
-    private static func run(_ directory: String, _ login: ServerLogin, _ stop: StopRequest) throws(MariaDBServerError) -> Bool {
+    private static func run(_ directory: String, _ programs: MariaDBPrograms, _ login: ServerLogin, _ stop: StopRequest) throws(MariaDBServerError)
+        -> Bool
+    {
         let paths = try ServerPaths(directory: directory)
-        let program = try ProgramSearch.findClient()
+        let program = try programs.client()
         let lock = try SnapshotLock(paths)
         defer { withExtendedLifetime(lock) {} }
         try System.removeTree(paths.snapshotWorkDirectory)
@@ -40,22 +43,16 @@ package final class SnapshotLoad: Sendable {
         defer { try? System.removeTree(paths.snapshotWorkDirectory) }
         let file = paths.snapshotWorkDirectory + "/login.cnf"
         try System.writeOwnerOnlyFile(file, try login.optionFileText())
-        try System.removeTree(paths.snapshotLogFile)
-        let log = try ServerLog(path: paths.snapshotLogFile)
+        let log = try ServerLog(replacing: paths.snapshotLogFile)
         let input = PipeEnd(try System.call("open", paths.spoolFile) { open(paths.spoolFile, O_RDONLY | O_CLOEXEC) })
-        let child = try ChildProcess(
-            program,
-            [
-                "--defaults-file=\(file)", "--batch", "--binary-mode", "--skip-reconnect", "--max-allowed-packet=1G",
-                "--default-character-set=utf8mb4", "--init-command=SET SESSION sql_log_bin=0, max_statement_time=0",
-            ], in: paths.snapshotWorkDirectory, input: input.descriptor, log: log)
+        let arguments: [String] = [
+            "--defaults-file=\(file)", "--batch", "--binary-mode", "--skip-reconnect", "--max-allowed-packet=1G",
+            "--default-character-set=utf8mb4", "--init-command=SET SESSION sql_log_bin=0, max_statement_time=0",
+        ]
+        let child = try System.start(ProcessCommand(program, arguments, in: paths.snapshotWorkDirectory), input: input.descriptor, log: log)
         input.close()
-        guard child.wait(stop: stop, untilMs: .max) == .exit else {
-            child.terminate(graceMs: 0)
-            return false
-        }
-        let how = child.reap()
-        guard how == ChildProcess.successDescription else { throw .snapshotFailed(program: "mariadb", how: how, lastLogLines: log.lastLines()) }
+        guard let exit = child.finish(stop: stop) else { return false }
+        guard exit.isSuccess else { throw .snapshotFailed(program: "mariadb", how: "\(exit)", lastLogLines: log.lastLines()) }
         return true
     }
 }

@@ -1,11 +1,12 @@
 import ClusterModel
+import SystemIO
 
 /// Parses the output of mariadb-backup.
 enum SnapshotLog {
     /// Throws unless the program exited successfully and logged its completion.
-    static func verifyCompleted(_ log: ServerLog, program: String, how: String) throws(MariaDBServerError) {
-        guard how == ChildProcess.successDescription, log.lastLinesUnredacted().contains(where: { $0.hasSuffix("completed OK!") }) else {
-            throw .snapshotFailed(program: program, how: how, lastLogLines: log.lastLines())
+    static func verifyCompleted(_ log: ServerLog, program: String, exit: ProcessExit) throws(MariaDBServerError) {
+        guard exit.isSuccess, log.lastLinesUnredacted().contains(where: { $0.hasSuffix("completed OK!") }) else {
+            throw .snapshotFailed(program: program, how: "\(exit)", lastLogLines: log.lastLines())
         }
     }
 

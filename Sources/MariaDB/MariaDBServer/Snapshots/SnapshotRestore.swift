@@ -25,13 +25,13 @@ package final class SnapshotRestore: Sendable {
         case finish(SnapshotSummary)
     }
 
-    private static let pipeCapacityBytes: Int32 = 1 << 20
     /// The number of bytes after which writeback is started. Otherwise the kernel would start much later, and the final sync would wait for all
     /// the data. The interval grows with the number of files, because each round visits all of them.
     private static let writebackIntervalBytes: UInt64 = 64 << 20
     private static let writebackBytesPerFile: UInt64 = 64 << 10
 
     private let dataDirectory: String
+    private let programs: MariaDBPrograms
     private let digest: any StreamDigest
     private let onEvent: @Sendable (Event) -> Void
     private let stopRequest = StopRequest()
@@ -45,8 +45,9 @@ package final class SnapshotRestore: Sendable {
     /// - Parameters:
     ///   - directory: the absolute path of the node's data directory.
     ///   - onEvent: called on the restore's thread. It must not block.
-    package init(directory: String, digest: any StreamDigest, onEvent: @escaping @Sendable (Event) -> Void) {
+    package init(directory: String, programs: MariaDBPrograms, digest: any StreamDigest, onEvent: @escaping @Sendable (Event) -> Void) {
         self.dataDirectory = directory
+        self.programs = programs
         self.digest = digest
         self.onEvent = onEvent
     }
@@ -54,9 +55,10 @@ package final class SnapshotRestore: Sendable {
     deinit { stopRequest.signal() }
 
     package func start() {
-        let (directory, digest, stop, inbox, onEvent) = (dataDirectory, digest, stopRequest, inbox, onEvent)
-        SystemThread.run(failed: { onEvent(.failed($0)) }) { () throws(MariaDBServerError) in
-            try RestoreTask(files: try SnapshotFiles(directory: directory), digest: digest, stopRequest: stop, inbox: inbox, report: onEvent).run()
+        SystemThread.run(failed: { [onEvent] in onEvent(.failed($0)) }) {
+            [dataDirectory, programs, digest, stopRequest, inbox, onEvent] () throws(MariaDBServerError) in
+            let files: SnapshotFiles = try SnapshotFiles(directory: dataDirectory)
+            try RestoreTask(files: files, programs: programs, digest: digest, stopRequest: stopRequest, inbox: inbox, report: onEvent).run()
         }
     }
 
@@ -74,6 +76,7 @@ package final class SnapshotRestore: Sendable {
     /// The steps of one restore, which run on its thread.
     private struct RestoreTask {
         let files: SnapshotFiles
+        let programs: MariaDBPrograms
         let digest: any StreamDigest
         let stopRequest: StopRequest
         let inbox: Inbox
@@ -84,7 +87,7 @@ package final class SnapshotRestore: Sendable {
             defer { withExtendedLifetime(lock) {} }
             do throws(MariaDBServerError) {
                 try files.createIncomingDirectory()
-                guard let summary = try unpack(), try prepareBackup(summary) else { return try files.discardIncoming() }
+                guard let summary = try restore() else { return try files.discardIncoming() }
                 report(.ready(summary.position))
             } catch {
                 try? files.discardIncoming()
@@ -95,46 +98,19 @@ package final class SnapshotRestore: Sendable {
         private var paths: ServerPaths { files.paths }
 
         /// Returns nil if a stop was requested.
-        private func unpack() throws(MariaDBServerError) -> SnapshotSummary? {
-            let program = try ProgramSearch.findMbstream()
-            // Fail before the transfer if mariadb-backup is missing.
-            _ = try ProgramSearch.findMariaDBBackup()
-            let log = try openFreshLog()
-            let pipe = try PipeEnd.makePipe(bytes: SnapshotRestore.pipeCapacityBytes)
-            let child = try ChildProcess(
-                program, ["-x", "-C", paths.incomingSnapshotDirectory], in: paths.incomingSnapshotDirectory, input: pipe.reading.descriptor, log: log)
-            pipe.reading.close()
-            pipe.writing.makeNonBlocking()
-            guard let (claimed, found) = try feedStream(pipe.writing, child, log) else {
-                child.terminate(graceMs: 0)
-                return nil
-            }
-            pipe.writing.close()
-            guard child.wait(stop: stopRequest, untilMs: .max) == .exit else {
-                child.terminate(graceMs: 0)
-                return nil
-            }
-            let how = child.reap()
-            guard how == ChildProcess.successDescription else { throw .snapshotFailed(program: "mbstream", how: how, lastLogLines: log.lastLines()) }
-            try claimed.verifyReceived(bytes: found, digest)
-            return claimed
-        }
-
-        private func openFreshLog() throws(MariaDBServerError) -> ServerLog {
-            try System.removeTree(paths.snapshotLogFile)
-            return try ServerLog(path: paths.snapshotLogFile)
-        }
-
-        /// Writes the pieces to the pipe until the stream ends. Returns nil if a stop was requested.
-        private func feedStream(_ pipe: PipeEnd, _ child: ChildProcess, _ log: ServerLog) throws(MariaDBServerError) -> (SnapshotSummary, UInt64)? {
+        private func unpack(with unpacker: BackupUnpacker) throws(MariaDBServerError) -> SnapshotSummary? {
             var taken: UInt64 = 0
             var writesOutAt = SnapshotRestore.writebackIntervalBytes
             while inbox.commandAvailable.wait(orStop: stopRequest) {
                 guard let command = inbox.commands.withLock({ $0.isEmpty ? nil : $0.removeFirst() }) else { continue }
                 switch command {
-                case .finish(let summary): return (summary, taken)
+                case .finish(let summary):
+                    guard try unpacker.finishStream() else { return nil }
+                    try summary.verifyReceived(bytes: taken, digest)
+                    return summary
                 case .piece(let piece):
-                    guard try write(piece, pipe, child, log) else { return nil }
+                    piece.withUnsafeBytes { digest.update($0) }
+                    guard try unpacker.write(piece) else { return nil }
                     taken += UInt64(piece.count)
                     if taken >= writesOutAt {
                         let files = UInt64(System.startWriteback(of: paths.incomingSnapshotDirectory))
@@ -146,41 +122,13 @@ package final class SnapshotRestore: Sendable {
             return nil
         }
 
-        private func write(_ piece: [UInt8], _ pipe: PipeEnd, _ child: ChildProcess, _ log: ServerLog) throws(MariaDBServerError) -> Bool {
-            let result = piece.withUnsafeBytes { bytes in
-                Result { () throws(MariaDBServerError) in
-                    digest.update(bytes)
-                    var written = 0
-                    while written < bytes.count {
-                        switch try pipe.write(UnsafeRawBufferPointer(rebasing: bytes[written...]), stop: stopRequest) {
-                        case .transferred(let count): written += count
-                        case .stopRequested: return false
-                        case .otherEndClosed: throw .snapshotFailed(program: "mbstream", how: child.reap(), lastLogLines: log.lastLines())
-                        }
-                    }
-                    return true
-                }
-            }
-            return try result.get()
-        }
-
-        /// Runs `mariadb-backup --prepare`. Returns false if a stop was requested.
-        private func prepareBackup(_ summary: SnapshotSummary) throws(MariaDBServerError) -> Bool {
+        /// Returns the summary of the complete snapshot, or nil if a stop was requested. Its programs have ended either way.
+        private func restore() throws(MariaDBServerError) -> SnapshotSummary? {
+            let unpacker: BackupUnpacker = try BackupUnpacker(
+                into: paths.incomingSnapshotDirectory, programs, logPath: paths.snapshotLogFile, stop: stopRequest)
+            guard let summary = try unpack(with: unpacker) else { return nil }
             report(.preparing)
-            let log = try openFreshLog()
-            let child = try ChildProcess(
-                try ProgramSearch.findMariaDBBackup(),
-                // The snapshot's own option file specifies the page size and the layout of the system tablespace.
-                [
-                    "--defaults-file=\(paths.incomingSnapshotDirectory)/backup-my.cnf", "--prepare",
-                    "--target-dir=\(paths.incomingSnapshotDirectory)", "--tmpdir=\(paths.incomingSnapshotDirectory)",
-                ],
-                in: paths.incomingSnapshotDirectory, log: log)
-            guard child.wait(stop: stopRequest, untilMs: .max) == .exit else {
-                child.terminate(graceMs: 0)
-                return false
-            }
-            try SnapshotLog.verifyCompleted(log, program: "mariadb-backup --prepare", how: child.reap())
+            guard try unpacker.prepare() else { return nil }
             // MariaDB 11.1 renamed the file.
             let file = ["mariadb_backup_binlog_info", "xtrabackup_binlog_info"].lazy.compactMap {
                 System.read("\(paths.incomingSnapshotDirectory)/\($0)", bytesMax: 4096)
@@ -190,7 +138,7 @@ package final class SnapshotRestore: Sendable {
             }
             guard position == summary.position else { throw .snapshotUnusable("it is at \(position), not at \(summary.position)") }
             try files.finalizeIncoming(position)
-            return !stopRequest.isRequested
+            return stopRequest.isRequested ? nil : summary
         }
     }
 }

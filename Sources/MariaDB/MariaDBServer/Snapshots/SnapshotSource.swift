@@ -17,6 +17,7 @@ package struct SnapshotSourceOptions: Sendable {
     /// An account with all privileges.
     package var login: ServerLogin
     package var kind = Kind.physical
+    package var programs: MariaDBPrograms = MariaDBPrograms(server: nil)
     /// A replica's position is exact only while it applies nothing. If true, mariadb-backup stops the apply thread and restarts it at the end.
     package var isReplica = false
     /// The number of files that are copied concurrently.
@@ -67,7 +68,7 @@ package final class SnapshotSource: Sendable {
     package static func expectedBytes(_ options: SnapshotSourceOptions) -> UInt64? {
         guard options.kind == .physical, let data = try? ServerPaths(directory: options.dataDirectory).dataDirectory else { return nil }
         return System.entries(of: data).reduce(0) { sum, name in
-            let isCopied = System.isDirectory(data + "/" + name) || ["ibdata", "undo", "aria_log"].contains { name.hasPrefix($0) }
+            let isCopied = FileTree.isDirectory(data + "/" + name) || ["ibdata", "undo", "aria_log"].contains { name.hasPrefix($0) }
             return sum + (isCopied ? System.treeBytes(data + "/" + name) : 0)
         }
     }
@@ -95,7 +96,7 @@ package final class SnapshotSource: Sendable {
 
         func run() throws(MariaDBServerError) {
             let paths = try ServerPaths(directory: options.dataDirectory)
-            let program = try options.kind == .physical ? ProgramSearch.findMariaDBBackup() : ProgramSearch.findMariaDBDump()
+            let program = try options.kind == .physical ? options.programs.backup() : options.programs.dump()
             let lock = try SnapshotLock(paths)
             defer { withExtendedLifetime(lock) {} }
             try System.removeTree(paths.snapshotWorkDirectory)
@@ -104,17 +105,19 @@ package final class SnapshotSource: Sendable {
             let login = paths.snapshotWorkDirectory + "/login.cnf"
             // The password goes in a file because every local user can read a command line.
             try System.writeOwnerOnlyFile(login, try options.login.optionFileText())
-            try System.removeTree(paths.snapshotLogFile)
-            let log = try ServerLog(path: paths.snapshotLogFile)
-            let pipe = try PipeEnd.makePipe(bytes: SnapshotSource.pipeCapacityBytes)
-            let child = try ChildProcess(
-                program, arguments(paths, login), in: paths.snapshotWorkDirectory, output: pipe.writing.descriptor, log: log)
+            let log = try ServerLog(replacing: paths.snapshotLogFile)
+            let pipe = try System.makePipe(bytes: SnapshotSource.pipeCapacityBytes)
+            let child = try System.start(
+                ProcessCommand(program, arguments(paths, login), in: paths.snapshotWorkDirectory), output: pipe.writing.descriptor, log: log)
             pipe.writing.close()
             pipe.reading.makeNonBlocking()
             var tail = DumpTail()
-            guard let bytes = try streamPieces(pipe.reading, &tail) else { return child.terminate(graceMs: 0) }
-            let how = child.reap()
-            let position = try options.kind == .physical ? backupPosition(log, how) : dumpPosition(log, how, tail)
+            guard let bytes = try streamPieces(pipe.reading, &tail) else {
+                child.terminate(graceMs: 0)
+                return
+            }
+            let exit: ProcessExit = child.reap()
+            let position = try options.kind == .physical ? backupPosition(log, exit) : dumpPosition(log, exit, tail)
             report(.finished(SnapshotSummary(bytes: bytes, digest: digest.digest(), position: position)))
         }
 
@@ -130,15 +133,15 @@ package final class SnapshotSource: Sendable {
             }
         }
 
-        private func backupPosition(_ log: ServerLog, _ how: String) throws(MariaDBServerError) -> Position {
-            try SnapshotLog.verifyCompleted(log, program: "mariadb-backup --backup", how: how)
+        private func backupPosition(_ log: ServerLog, _ exit: ProcessExit) throws(MariaDBServerError) -> Position {
+            try SnapshotLog.verifyCompleted(log, program: "mariadb-backup --backup", exit: exit)
             guard let position = SnapshotLog.position(log) else { throw .snapshotUnusable("mariadb-backup reported no binlog position") }
             return position
         }
 
-        private func dumpPosition(_ log: ServerLog, _ how: String, _ tail: DumpTail) throws(MariaDBServerError) -> Position {
-            guard how == ChildProcess.successDescription else {
-                throw .snapshotFailed(program: "mariadb-dump", how: how, lastLogLines: log.lastLines())
+        private func dumpPosition(_ log: ServerLog, _ exit: ProcessExit, _ tail: DumpTail) throws(MariaDBServerError) -> Position {
+            guard exit.isSuccess else {
+                throw .snapshotFailed(program: "mariadb-dump", how: "\(exit)", lastLogLines: log.lastLines())
             }
             guard let position = tail.position else { throw .snapshotUnusable("mariadb-dump's output lacks the position or the completion marker") }
             return position
@@ -153,7 +156,8 @@ package final class SnapshotSource: Sendable {
                 var filled = 0
                 var isOver = false
                 fill: while filled < buffer.count {
-                    switch try pipe.read(into: UnsafeMutableRawBufferPointer(rebasing: buffer[filled...]), stop: stopRequest) {
+                    let rest: UnsafeMutableRawBufferPointer = UnsafeMutableRawBufferPointer(rebasing: buffer[filled...])
+                    switch try System.attempt("read from", "a pipe", { () throws(SystemError) in try pipe.read(into: rest, stop: stopRequest) }) {
                     case .transferred(let count): filled += count
                     case .stopRequested: return nil
                     case .otherEndClosed:

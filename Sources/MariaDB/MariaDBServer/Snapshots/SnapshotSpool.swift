@@ -5,6 +5,7 @@ import Synchronization
 /// Spools a logical snapshot to a file and verifies it, so that the database is not modified before the whole stream is known to be intact.
 package final class SnapshotSpool: SnapshotReceiver {
     private let dataDirectory: String
+    private let programs: MariaDBPrograms
     private let digest: any StreamDigest
     private let onEvent: @Sendable (SnapshotRestore.Event) -> Void
     private let queue = DispatchQueue(label: "ddbnode.snapshot-spool")
@@ -26,8 +27,10 @@ package final class SnapshotSpool: SnapshotReceiver {
     /// - Parameters:
     ///   - directory: the absolute path of the node's data directory.
     ///   - onEvent: called on a private queue. It must not block. `preparing` is never reported.
-    package init(directory: String, digest: any StreamDigest, onEvent: @escaping @Sendable (SnapshotRestore.Event) -> Void) {
+    package init(directory: String, programs: MariaDBPrograms, digest: any StreamDigest, onEvent: @escaping @Sendable (SnapshotRestore.Event) -> Void)
+    {
         self.dataDirectory = directory
+        self.programs = programs
         self.digest = digest
         self.onEvent = onEvent
     }
@@ -63,7 +66,7 @@ package final class SnapshotSpool: SnapshotReceiver {
 
     private func open(_ paths: ServerPaths) throws(MariaDBServerError) -> SnapshotRestore.Event? {
         // Fail before the transfer if the client program is missing.
-        _ = try ProgramSearch.findClient()
+        _ = try programs.client()
         try System.writeOwnerOnlyFile(paths.partialSpoolFile, "")
         let descriptor = try System.call("open", paths.partialSpoolFile) { Glibc.open(paths.partialSpoolFile, O_WRONLY | O_CLOEXEC) }
         file.withLock { $0.descriptor = descriptor }

@@ -81,8 +81,10 @@ int64_t ddb_raise_descriptor_limit(void) {
 // Runs between fork and exec, so only async-signal-safe calls are allowed.
 static void become(
     const char *path, char *const arguments[], char **environment, const char *directory, const int streams[3], pid_t parent, int report) {
-    if (prctl(PR_SET_PDEATHSIG, SIGKILL) != 0) goto fail;
-    if (getppid() != parent) _exit(127);  // the parent died before the line above took effect
+    if (parent != 0) {
+        if (prctl(PR_SET_PDEATHSIG, SIGKILL) != 0) goto fail;
+        if (getppid() != parent) _exit(127);  // the parent died before the line above took effect
+    }
     if (setsid() < 0) goto fail;
     if (directory && chdir(directory) != 0) goto fail;
     int null = open("/dev/null", O_RDONLY);
@@ -115,32 +117,13 @@ fail:;
     _exit(127);
 }
 
-// Clients wait while the database resolves their host names. Limit the wait to one second per unresponsive name server.
-static char **impatient_environment(void) {
-    size_t count = 0;
-    while (environ[count]) count++;
-    char **copy = getenv("RES_OPTIONS") ? NULL : malloc((count + 2) * sizeof *copy);
-    if (!copy) return NULL;
-    memcpy(copy, environ, count * sizeof *copy);
-    copy[count] = "RES_OPTIONS=timeout:1 attempts:1";
-    copy[count + 1] = NULL;
-    return copy;
-}
-
-pid_t ddb_spawn_bound(const char *path, char *const arguments[], const char *directory, int log_descriptor) {
-    return ddb_spawn_piped(path, arguments, directory, -1, -1, log_descriptor);
-}
-
-pid_t ddb_spawn_piped(const char *path, char *const arguments[], const char *directory, int input, int output, int log_descriptor) {
-    int streams[3] = {input, output < 0 ? log_descriptor : output, log_descriptor};
+pid_t ddb_spawn(const char *path, char *const arguments[], char **environment, const char *directory, const int streams[3], int is_bound) {
     int report[2];
     if (pipe2(report, O_CLOEXEC) != 0) return -1;
-    char **environment = impatient_environment();
-    pid_t parent = getpid();
+    pid_t parent = is_bound ? getpid() : 0;
     pid_t child = fork();
     if (child == 0) become(path, arguments, environment, directory, streams, parent, report[1]);
     int saved = errno;
-    free(environment);
     close(report[1]);
     if (child < 0) {
         close(report[0]);

@@ -20,5 +20,21 @@ package struct LexicalMode: Hashable, Sendable {
         isOracleMode = names.contains("ORACLE")
     }
 
+    /// Takes the values that a query event of the binlog records.
+    package init(sqlModeBits bits: UInt64, clientCollationID: UInt16?) {
+        ansiQuotes = bits & 1 << 2 != 0
+        isOracleMode = bits & 1 << 9 != 0
+        noBackslashEscapes = bits & 1 << 20 != 0
+        // A NO PAD collation has the ID of its PAD SPACE twin plus 1024.
+        charset =
+            switch clientCollationID.flatMap({ $0 < 2048 ? $0 % 1024 : nil }) {
+            case 1, 84: .big5
+            case 28, 87: .gbk
+            case 13, 88, 95, 96: .sjis
+            case 5, 8, 15, 31, 47, 48, 49, 94: .blankA0
+            default: .plain
+            }
+    }
+
     private static let impliesANSIQuotes: Set<String> = ["ANSI_QUOTES", "ANSI", "ORACLE", "DB2", "MSSQL", "POSTGRESQL", "MAXDB"]
 }

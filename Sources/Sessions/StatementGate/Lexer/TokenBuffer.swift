@@ -1,6 +1,6 @@
 /// All tokens of one statement, buffered for analyses that need more than one token of lookahead.
-struct TokenBuffer {
-    struct BufferedToken {
+struct TokenBuffer: Sendable {
+    struct BufferedToken: Sendable {
         let kind: Token.Kind
         /// The lowercase text of an unquoted word; empty for any other token.
         let word: String

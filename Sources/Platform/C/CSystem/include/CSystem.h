@@ -20,13 +20,11 @@ int64_t ddb_raise_descriptor_limit(void);
 // Returns the current soft limit, or -1 with errno.
 int64_t ddb_descriptor_limit(void);
 
-// Starts a program that the kernel kills (SIGKILL) when the calling *thread* ends, so the caller must be a thread that lives as
-// long as the process. Standard input is /dev/null, standard output and error go to log_descriptor, every other descriptor is
-// closed, it runs in a session of its own (a terminal's Ctrl-C does not reach it) with all signals unblocked.
-// Returns the process id, or -1 with errno (also of a failed exec).
-pid_t ddb_spawn_bound(const char *path, char *const arguments[], const char *directory, int log_descriptor);
-// Like ddb_spawn_bound, but redirects standard input and output unless they are -1. The caller must close its own descriptors.
-pid_t ddb_spawn_piped(const char *path, char *const arguments[], const char *directory, int input, int output, int log_descriptor);
+// Starts a program in a session of its own, so a terminal's Ctrl-C does not reach it, with all signals unblocked. `streams` become its
+// standard input (/dev/null if it is -1), output and error, and every other descriptor is closed. A null environment is inherited.
+// If `is_bound` is not 0, the kernel sends it SIGKILL when the calling *thread* ends.
+// Returns the process ID, or -1 with errno, also if exec fails.
+pid_t ddb_spawn(const char *path, char *const arguments[], char **environment, const char *directory, const int streams[3], int is_bound);
 // Creates a close-on-exec pipe (read end, write end) with a capacity of `bytes` if the kernel allows it. Returns -1 with errno on failure.
 int ddb_pipe(int ends[2], int bytes);
 

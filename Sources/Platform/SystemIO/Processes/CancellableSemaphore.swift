@@ -1,21 +1,24 @@
+import CSystem
 import Glibc
 import Synchronization
 
 /// A counting semaphore whose wait can be interrupted by a `StopRequest`.
-final class CancellableSemaphore: Sendable {
+package final class CancellableSemaphore: Sendable {
     private let count = Mutex(0)
-    private let wakeDescriptor = StopRequest.makeEventDescriptor()
+    private let wakeDescriptor = ddb_event()
+
+    package init() {}
 
     deinit { if wakeDescriptor >= 0 { close(wakeDescriptor) } }
 
-    func signal() {
+    package func signal() {
         count.withLock { $0 += 1 }
         var one: UInt64 = 1
         _ = write(wakeDescriptor, &one, MemoryLayout<UInt64>.size)
     }
 
     /// Waits until the count is positive and decrements it. Returns false if a stop was requested.
-    func wait(orStop stop: StopRequest) -> Bool {
+    package func wait(orStop stop: StopRequest) -> Bool {
         while true {
             if stop.isRequested { return false }
             let isThere = count.withLock { count in

@@ -1,0 +1,136 @@
+package import BlockingClient
+package import MariaDBServer
+import SystemIO
+
+/// The work that `ddbnode adopt` does on a stopped server's files, each step on a scratch server.
+package struct AdoptedFiles {
+    package struct Findings {
+        /// The accounts whose passwords stop working.
+        package let rootLogins: [String]
+        /// The objects whose definers a node drops.
+        package let orphans: [String]
+    }
+
+    private static let timeoutSeconds: Int = 86_400
+    private static let dumpBytesMax: Int = 1 << 30
+    /// A node changes these tables when it starts.
+    private static let savedTables: [String] = [
+        "global_priv", "db", "tables_priv", "columns_priv", "proxies_priv", "roles_mapping", "gtid_slave_pos",
+    ]
+    private static let rootLoginsSQL: String = """
+        SELECT CONCAT('root@', Host) FROM mysql.global_priv \
+        WHERE User = 'root' AND Host IN ('localhost', '127.0.0.1', '::1') \
+        AND JSON_VALUE(Priv, '$.authentication_string') NOT IN ('', 'invalid')
+        """
+    private static let orphansSQL: String = """
+        SELECT CONCAT(kind, ' ', db, '.', name, ' runs as ', definer) FROM (\
+        SELECT 'event' kind, db, name, definer FROM mysql.event \
+        UNION SELECT 'routine', db, name, definer FROM mysql.proc WHERE security_type = 'DEFINER' \
+        UNION SELECT 'trigger', TRIGGER_SCHEMA, TRIGGER_NAME, DEFINER FROM information_schema.TRIGGERS \
+        UNION SELECT 'view', TABLE_SCHEMA, TABLE_NAME, DEFINER FROM information_schema.VIEWS \
+        WHERE SECURITY_TYPE = 'DEFINER') objects WHERE definer IN ('root@127.0.0.1', 'root@::1')
+        """
+
+    private let programs: MariaDBPrograms
+    private let datadir: String
+    private let settings: [ServerSetting]
+    private let savedDirectory: String
+
+    package init(_ programs: MariaDBPrograms, datadir: String, options: [String: String], savingIn directory: String) {
+        self.programs = programs
+        self.datadir = datadir
+        settings = options.map(ServerSetting.init)
+        savedDirectory = directory
+    }
+
+    /// The upgrade needs a server of its own, because it ends with FLUSH PRIVILEGES, which turns passwords on.
+    package func upgrade() throws(OperationFailure) {
+        try withServer { server throws(OperationFailure) in
+            try run(programs.upgrade, ["--force", "--skip-write-binlog", "--silent"], on: server)
+        }
+    }
+
+    /// Saves the tables that a node changes, and removes the replication position.
+    package func prepareForNode() throws(OperationFailure) -> Findings {
+        try withServer { server throws(OperationFailure) in
+            let connection: BlockingConnection = try connect(to: server)
+            guard try connection.rows("SELECT 1 FROM information_schema.SCHEMATA WHERE SCHEMA_NAME = 'ddbnode'").isEmpty else {
+                throw OperationFailure("the server has a database named ddbnode, which is reserved for the node; drop or rename it")
+            }
+            let findings: Findings = Findings(
+                rootLogins: try connection.textColumn(Self.rootLoginsSQL), orphans: try connection.textColumn(Self.orphansSQL))
+            for table in Self.savedTables {
+                let arguments: [String] = ["--no-create-info", "--skip-triggers", "--result-file=\(dumpPath(table))", "mysql", table]
+                try run(programs.dump, arguments, on: server)
+            }
+            try connection.run("DELETE FROM mysql.gtid_slave_pos", "COMMIT")
+            return findings
+        }
+    }
+
+    /// Undoes `prepareForNode`, and what a node has added since.
+    package func restoreSavedTables() throws(OperationFailure) {
+        try withServer { server throws(OperationFailure) in
+            let connection: BlockingConnection = try connect(to: server)
+            try connection.run("USE mysql")
+            for table in Self.savedTables {
+                let dump: [UInt8]?
+                do throws(SystemError) { dump = try FileIO.readAll(dumpPath(table), bytesMax: Self.dumpBytesMax) } catch {
+                    throw OperationFailure("\(error)")
+                }
+                if let dump { try connection.runScript(Array("DELETE FROM \(table);\n".utf8) + dump) }
+            }
+            try connection.run("DROP DATABASE IF EXISTS ddbnode")
+        }
+    }
+
+    /// Counts the transactions that are not the node's own, which all concern its database `ddbnode`.
+    /// Returns nil if the files cannot be read.
+    package func clientTransactionCount(in binlogs: [String]) -> Int? {
+        guard let program = try? programs.binlog() else { return nil }
+        let arguments: [String] = ["--no-defaults", "--base64-output=decode-rows"] + binlogs.map { "\(datadir)/\($0)" }
+        var count: Int = 0
+        var isCounted: Bool = false
+        let exit: ProcessExit? = try? ProcessCommand(program, arguments).run(timeoutSeconds: 180) { line in
+            if line.first == UInt8(ascii: "#"), let start = line.firstRange(of: "\tGTID ".utf8)?.upperBound,
+                let digit = line[start...].first, digit >= 0x30, digit <= 0x39
+            {
+                count += 1
+                isCounted = true
+            }
+            guard isCounted, line.contains("ddbnode.".utf8) || line.contains("ddbnode`.".utf8) || line.starts(with: "FLUSH HOSTS".utf8)
+            else { return }
+            count -= 1
+            isCounted = false
+        }
+        return exit?.isSuccess == true ? count : nil
+    }
+
+    private func dumpPath(_ table: String) -> String { "\(savedDirectory)/\(table).sql" }
+
+    private func withServer<Value>(_ body: (ScratchServer) throws(OperationFailure) -> Value) throws(OperationFailure) -> Value {
+        let options: [String] = ["--skip-grant-tables", "--innodb-buffer-pool-size=128M", "--max-allowed-packet=1G"]
+        let server: ScratchServer = try OperationFailure.catching { () throws(MariaDBServerError) in
+            try ScratchServer(programs, datadir: datadir, settings: settings, options: options)
+        }
+        defer { try? server.stop() }
+        return try body(server)
+    }
+
+    private func connect(to server: ScratchServer) throws(OperationFailure) -> BlockingConnection {
+        try BlockingConnection(
+            .socket(server.socket), name: "the adopted database", user: "root", password: "",
+            timeoutSeconds: UInt32(Self.timeoutSeconds), usesTLS: false)
+    }
+
+    private func run(
+        _ find: () throws(MariaDBServerError) -> String, _ arguments: [String], on server: ScratchServer
+    ) throws(OperationFailure) {
+        let program: String = try OperationFailure.catching(find)
+        let login: [String] = ["--no-defaults", "--socket=\(server.socket)", "--user=root"]
+        let output: ProcessCommand.Output = ProcessCommand(program, login + arguments).run(timeoutSeconds: Self.timeoutSeconds)
+        guard output.code == 0 else {
+            throw OperationFailure("\(program) failed with exit code \(output.code): \(output.text.suffix(600))")
+        }
+    }
+}

@@ -1,0 +1,138 @@
+/// The kind of a statement that a server has run and logged, and the objects that it names.
+///
+/// `classify` answers what a client's text could do, including the bodies of its routines, and refuses what it does not
+/// know. A logged statement has run already, so only its top level matters, and none is refused.
+package struct LoggedStatement: Sendable {
+    package enum Kind: Sendable {
+        case begin, commit, rollback
+        /// SAVEPOINT, or ROLLBACK TO.
+        case savepoint
+        /// DDL for anything but temporary tables and accounts.
+        case definition
+        case temporaryTable
+        case accounts
+        /// The statement changes neither data nor a schema.
+        case maintenance
+        /// The statement changes rows, belongs to an XA transaction, or is not known.
+        case other
+    }
+
+    package struct Object: Equatable, Sendable {
+        package let database: String
+        /// Nil if the statement concerns the whole database.
+        package let table: String?
+    }
+
+    package struct Account: Equatable, Sendable {
+        package let user: String
+        /// Nil for a role, and for an account whose host is left out.
+        package let host: String?
+    }
+
+    private static let definitionVerbs: Set<String> = ["create", "alter", "drop", "rename", "truncate"]
+    private static let partitionMaintenanceVerbs: Set<String> = ["analyze", "optimize", "repair", "check"]
+    private static let wordsBeforeAccount: Set<String> = ["to", "from", "user", "for", "exists"]
+
+    private var tokens: TokenBuffer = TokenBuffer()
+    /// The text of each `@host`, by its token's index.
+    private var hosts: [Int: String] = [:]
+    /// The index of the verb, which follows any SET STATEMENT … FOR.
+    private var start: Int = 0
+    private let defaultDatabase: String
+
+    /// If the lexer refuses a byte, the tokens before it count.
+    package init(_ sql: [UInt8], database: String, mode: LexicalMode) {
+        defaultDatabase = database
+        sql.withUnsafeBytes { text in
+            var lexer: Lexer = Lexer(text, mode: mode, assumedVersion: nil)
+            while let token = try? lexer.next(), token.kind != .end {
+                if token.kind == .userVariable { hosts[tokens.elements.count] = Self.text(lexer.decoded(token)) }
+                tokens.append(token, lexer)
+            }
+        }
+        while tokens.hasWords("set", "statement", at: start),
+            let end = tokens.topLevelIndices(start..<tokens.elements.count).first(where: { tokens.word($0) == "for" })
+        {
+            start = end + 1
+        }
+    }
+
+    /// The first word, in lower case.
+    package var verb: String { tokens.word(start) }
+
+    /// The first two words, which name the kind of statement and reveal no value.
+    package var summary: String { [verb, tokens.word(start + 1)].filter { !$0.isEmpty }.joined(separator: " ").uppercased() }
+
+    package var kind: Kind {
+        switch verb {
+        case "begin": .begin
+        case "commit": .commit
+        case "savepoint": .savepoint
+        case "rollback": tokens.word(start + 1) == "to" ? .savepoint : .rollback
+        case "analyze", "optimize", "repair", "flush": .maintenance
+        // A server logs only SET PASSWORD and SET DEFAULT ROLE.
+        case "grant", "revoke", "set": .accounts
+        case _ where !Self.definitionVerbs.contains(verb): .other
+        case _ where ["user", "role"].contains(tokens.word(objectIndex)): .accounts
+        case _ where tokens.word(objectIndex) == "temporary": .temporaryTable
+        default: maintainsPartition ? .maintenance : .definition
+        }
+    }
+
+    /// The tables or the database that DDL names after its verb. It is empty for DDL of other objects.
+    package var objects: [Object] {
+        let type: String = tokens.word(objectIndex)
+        let isDatabase: Bool = type == "database" || type == "schema"
+        let hasType: Bool = isDatabase || type == "table" || type == "tables"
+        guard Self.definitionVerbs.contains(verb), hasType || verb == "truncate" else { return [] }
+        var index: Int = objectIndex + (hasType ? 1 : 0)
+        if tokens.word(index) == "if" { index += tokens.word(index + 1) == "not" ? 3 : 2 }
+        var objects: [Object] = []
+        while let name = tokens.tableName(at: index) {
+            let last: String = Self.text(name.table)
+            let database: String = name.database.map(Self.text) ?? defaultDatabase
+            objects.append(isDatabase ? Object(database: last, table: nil) : Object(database: database, table: last))
+            guard tokens.isCharacter(name.next, ",") || tokens.word(name.next) == "to" else { break }
+            index = name.next + 1
+        }
+        return objects
+    }
+
+    /// Every name that has a host, or stands where an account can. Some of the latter are not accounts.
+    package var accounts: [Account] {
+        tokens.indices.dropFirst().compactMap { index in
+            let token: TokenBuffer.BufferedToken = tokens.elements[index]
+            let followsKeyword: Bool = Self.wordsBeforeAccount.contains(tokens.word(index - 1)) || tokens.isCharacter(index - 1, ",")
+            guard token.isName || token.kind == .string, followsKeyword || hosts[index + 1] != nil else { return nil }
+            return Account(user: Self.text(token.content), host: hosts[index + 1])
+        }
+    }
+
+    /// Whether any word, quoted name or string satisfies the condition, which receives it in lower case.
+    package func mentions(where condition: (String) -> Bool) -> Bool {
+        tokens.elements.contains { ($0.isName || $0.kind == .string) && condition(Self.text($0.content.map(lowercased))) }
+    }
+
+    /// Whether the statement can exchange two tables of the same definition.
+    package var maySwapTables: Bool {
+        tokens.indices.contains { verb == "rename" && tokens.isCharacter($0, ",") || tokens.word($0) == "exchange" }
+    }
+
+    /// The index of the word that names the type of the object, such as TABLE.
+    private var objectIndex: Int {
+        var index: Int = start + 1
+        if tokens.hasWords("or", "replace", at: index) { index += 2 }
+        while verb == "alter", ["online", "ignore"].contains(tokens.word(index)) { index += 1 }
+        return index
+    }
+
+    private var maintainsPartition: Bool {
+        verb == "alter" && tokens.word(objectIndex) == "table"
+            && tokens.indices.contains {
+                Self.partitionMaintenanceVerbs.contains(tokens.word($0)) && tokens.word($0 + 1) == "partition"
+                    && tokens.word($0 + 2) != "by" && !tokens.isCharacter($0 - 1, ".")
+            }
+    }
+
+    private static func text(_ bytes: [UInt8]) -> String { String(decoding: bytes, as: UTF8.self) }
+}
