@@ -4,9 +4,9 @@ import Testing
 struct RowStatementSplitterTests {
     private func rows(_ type: EventType, isLast: Bool = false) -> [UInt8] { makeEvent(type, [1, 0, 0, 0, 0, 0, isLast ? 1 : 0, 0, 7, 7, 7]) }
 
-    private func split(_ types: [EventType], flags: UInt8 = GTIDEvent.transactionalFlag) -> String {
+    private func split(_ types: [EventType], tables: [UInt8] = [2, 1], flags: UInt8 = GTIDEvent.transactionalFlag) -> String {
         let events =
-            [makeGTIDEvent(1, flags: flags), makeEvent(.tableMap, [2, 0, 0, 0, 0, 0]), makeEvent(.tableMap, [1, 0, 0, 0, 0, 0])]
+            [makeGTIDEvent(1, flags: flags)] + tables.map { makeEvent(.tableMap, [$0, 0, 0, 0, 0, 0]) }
             + types.indices.map { rows(types[$0], isLast: $0 == types.count - 1) }
         var (splitter, text) = (RowStatementSplitter(), "")
         for (index, event) in events.enumerated() {
@@ -24,8 +24,14 @@ struct RowStatementSplitterTests {
 
     @Test func `every update and delete is in a statement that begins with its own kind`() {
         #expect(split([.writeRowsV1, .deleteRowsV1, .writeRowsV1, .deleteRowsV1, .updateRowsV1]) == "21W.1D.1W.1D.1U.")
-        #expect(split([.updateRowsV1, .writeRowsV1, .updateRowsV1]) == "21UWU.")
+        #expect(split([.updateRowsV1, .writeRowsV1, .updateRowsV1], tables: [1]) == "1UWU.")
         #expect(split([.writeRowsV1, .deleteRowsV1], flags: 0) == "21W.1D.")
+    }
+
+    @Test func `an update or delete comes with no other table's map`() {
+        #expect(split([.updateRowsV1, .writeRowsV1, .updateRowsV1]) == "1U.1W.1U.")
+        #expect(split([.deleteRowsV1]) == "1D.")
+        #expect(split([.writeRowsV1, .writeRowsV1]) == "21WW.")
     }
 
     @Test func `an event is patched alike wherever it is cut into pieces`() {

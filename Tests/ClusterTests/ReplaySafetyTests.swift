@@ -28,6 +28,30 @@ extension WholeClusters {
             return switchover
         }
 
+        @Test func `SET TRANSACTION holds or fails, even after a commit in the same request`() throws {
+            let schema = [counters("t"), "CREATE PROCEDURE p() BEGIN UPDATE t SET n = 1; SET TRANSACTION READ ONLY; END"]
+            let requests = [
+                ["ALTER TABLE t FORCE; SET TRANSACTION READ ONLY"], ["UPDATE t SET n = n + 1; SET TRANSACTION READ ONLY"],
+                ["BEGIN", "UPDATE t SET n = n + 1", "COMMIT; SET TRANSACTION READ ONLY"],
+                ["BEGIN NOT ATOMIC UPDATE t SET n = n + 1; SET TRANSACTION READ ONLY; END"], ["CALL p()"],
+            ]
+            try Cluster.runWithSchema(schema, Self.patient) { cluster in
+                let sessions = try [cluster.master, cluster.slave(2)].flatMap { node in
+                    try requests.map { statements in
+                        let driver = try Driver(node, database: "d", flags: Driver.multiStatements)
+                        for sql in statements { try driver.run(sql) }
+                        return (driver, statements)
+                    }
+                }
+                try cluster.switchOver(to: cluster.slave(1))
+                for (driver, statements) in sessions {
+                    #expect(throws: DriverError.self, "\(statements)") {
+                        for sql in ["BEGIN", "DELETE FROM t WHERE k = 0", "COMMIT"] { try driver.run(sql) }
+                    }
+                }
+            }
+        }
+
         @Test func `an insert ID reaches no other row, and hidden writes happen once`() throws {
             let schema =
                 ["upserted", "replaced", "bumped", "viewed", "untouched"].map(counters) + [

@@ -110,12 +110,12 @@ extension WholeClusters {
             }
         }
 
-        @Test func `a savepoint after a split statement stops no slave`() throws {
+        @Test(arguments: ["AFTER", "BEFORE"]) func `a savepoint after a trigger's update stops no slave`(timing: String) throws {
             let schema = [
                 "CREATE TABLE parent (id INT PRIMARY KEY)", "CREATE TABLE totals (n INT PRIMARY KEY) SELECT 0 AS n",
                 "CREATE TABLE child (p INT, FOREIGN KEY (p) REFERENCES parent (id) ON UPDATE CASCADE)", "CREATE TABLE journal (i INT) ENGINE=Aria",
                 "CREATE TRIGGER noted AFTER UPDATE ON child FOR EACH ROW INSERT INTO journal VALUES (NEW.p)",
-                "CREATE TRIGGER counted AFTER INSERT ON parent FOR EACH ROW UPDATE totals SET n = n + 1",
+                "CREATE TRIGGER counted \(timing) INSERT ON parent FOR EACH ROW UPDATE totals SET n = n + 1",
             ]
             try Cluster.runWithSchema(schema) { cluster in
                 let driver = try Driver(cluster.master, database: "d")

@@ -5,7 +5,8 @@
 /// and checks each row alone, so the parts are statements that the master could have logged in the same transaction.
 ///
 /// Each row event after a split is a statement with only its own table map. A replica would otherwise open the children of the other mapped
-/// tables too, which the master has not opened, and a later SAVEPOINT fails if one of their triggers uses an Aria table.
+/// tables too, which the master has not opened, and a later SAVEPOINT fails if one of their triggers uses an Aria table. For the same
+/// reason, a statement with several table maps is split from its start if its first row event updates or deletes.
 package struct RowStatementSplitter: Sendable {
     /// Sets the end-of-statement flag in a row event that passes in pieces, and replaces its checksum.
     package struct EndPatch: Sendable {
@@ -26,6 +27,8 @@ package struct RowStatementSplitter: Sendable {
 
     /// The table maps of the current statement, one after another.
     private var maps: [UInt8] = []
+    /// The number of maps that wait for the statement's first row event, or nil if the maps have been passed on.
+    private var heldMapCount: Int? = 0
     private var firstKind: RowEvent.Kind?
     private var isSplit: Bool = false
 
@@ -37,6 +40,10 @@ package struct RowStatementSplitter: Sendable {
     package mutating func forward(
         _ event: UnsafeRawBufferPointer, nextType: () -> EventType?, _ checksum: Checksum, send: (UnsafeRawBufferPointer) -> Void
     ) {
+        if let count = heldMapCount, EventHeader(event)?.type == .tableMap {
+            heldMapCount = count + 1
+            return maps.append(contentsOf: event)
+        }
         guard begin(event, nextType: nextType, send: send) else { return send(event) }
         var (copy, patch) = ([UInt8](event), EndPatch(eventBytes: event.count))
         patch.apply(to: &copy, checksum)
@@ -48,9 +55,15 @@ package struct RowStatementSplitter: Sendable {
     package mutating func begin(_ event: UnsafeRawBufferPointer, nextType: () -> EventType?, send: (UnsafeRawBufferPointer) -> Void) -> Bool {
         guard let header = EventHeader(event) else { return false }
         if header.type == .gtid { endStatement() }
+        if let count = heldMapCount, count > 0 || header.type == .tableMap {
+            heldMapCount = nil
+            isSplit = count > 1 && event.count > RowEvent.flagsOffset && RowEvent.Kind(header.type).map { $0 != .write } == true
+            if !isSplit { sendMaps(send) { _ in true } }
+        }
         if header.type == .tableMap, event.count == header.eventBytes { maps.append(contentsOf: event) }
         guard let kind = RowEvent.Kind(header.type), event.count > RowEvent.flagsOffset else { return false }
-        if isSplit { sendMap(of: TableMap.tableID(event), send) }
+        // A replica forgets the maps at the end of a statement.
+        if isSplit { sendMaps(send) { TableMap.tableID($0) == TableMap.tableID(event) } }
         guard event[RowEvent.flagsOffset] & RowEvent.statementEndFlag == 0 else {
             endStatement()
             return false
@@ -63,17 +76,17 @@ package struct RowStatementSplitter: Sendable {
 
     private mutating func endStatement() {
         maps.removeAll(keepingCapacity: true)
+        heldMapCount = 0
         firstKind = nil
         isSplit = false
     }
 
-    /// Sends a table map again, because a replica forgets them at the end of a statement.
-    private func sendMap(of tableID: UInt64?, _ send: (UnsafeRawBufferPointer) -> Void) {
+    private func sendMaps(_ send: (UnsafeRawBufferPointer) -> Void, where isWanted: (UnsafeRawBufferPointer) -> Bool) {
         maps.withUnsafeBytes { bytes in
             var rest = bytes
             while let header = EventHeader(rest) {
                 let map = UnsafeRawBufferPointer(rebasing: rest[..<header.eventBytes])
-                if TableMap.tableID(map) == tableID { return send(map) }
+                if isWanted(map) { send(map) }
                 rest = UnsafeRawBufferPointer(rebasing: rest[header.eventBytes...])
             }
         }

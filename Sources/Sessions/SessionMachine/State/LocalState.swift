@@ -65,6 +65,8 @@ package struct LocalState {
     private var hasUncopyableSettings: Bool = false
     private var hasSetUserVariables: Bool = false
     private var wasLastStatementWrite = false
+    /// Whether the last request had a SET TRANSACTION. A commit in the same request may have preceded it, so the pin stays.
+    private var didLastRequestSetNextTransaction: Bool = false
     /// The session state that was lost with a connection, until the loss is reported.
     private var unreportedLostPins: PinReasons = []
 
@@ -90,6 +92,7 @@ package struct LocalState {
     package mutating func recordExecution(_ kind: Classification) {
         let facts = kind.sessionFacts
         wasLastStatementWrite = kind.isWrite
+        didLastRequestSetNextTransaction = facts.contains(.setsNextTransaction)
         connection.transactionFeatures.recordExecution(kind)
         if kind.endsTransaction { connection.pins.remove(.nextTransaction) }
         if kind.endsTransaction || kind.mayCommitTransaction { connection.hasEarlySavepoint = false }
@@ -145,8 +148,8 @@ package struct LocalState {
         mayHaveRoutineState = false
     }
 
-    /// A write under autocommit has used the characteristics of SET TRANSACTION.
-    package mutating func nextTransactionEnded() { connection.pins.remove(.nextTransaction) }
+    /// A transaction, or a write under autocommit, has used the characteristics of SET TRANSACTION.
+    package mutating func nextTransactionEnded() { if !didLastRequestSetNextTransaction { connection.pins.remove(.nextTransaction) } }
 
     package mutating func tableLocksReleased() { connection.pins.remove(.tableLocks) }
 
@@ -156,7 +159,7 @@ package struct LocalState {
     package mutating func recordServerStatus(inTransaction: Bool, autocommit: Bool, hasCursors: Bool, writes: TransactionWrites) {
         if inTransaction || autocommit { connection.hasEarlySavepoint = false }
         let inTransaction = inTransaction || connection.hasEarlySavepoint
-        if self.inTransaction, !inTransaction { connection.pins.remove(.nextTransaction) }
+        if self.inTransaction, !inTransaction { nextTransactionEnded() }
         connection.pins.subtract([.transaction, .autocommitOff, .cursors])
         if inTransaction { connection.pins.insert(.transaction) } else { connection.transactionFeatures = [] }
         if !autocommit { connection.pins.insert(.autocommitOff) }
