@@ -63,21 +63,19 @@ let product: [Target] = [
     program(
         "Sources/ddbnode",
         [
-            "AdminClient", "ArgumentParser", "BackupRepository", "BlockingClient", "Restore", "CSystem", "ClusterModel", "Console", "EventLoop",
-            "Import", "JoinTokens", "LocalDatabase",
-            "Maintenance",
-            "NodeConfig", "NodeLogging", "NodeRuntime", "Provisioning", "SystemIO", "TLS", "Telemetry",
+            "AdminAPI", "AdminClient", "ArgumentParser", "BackupRepository", "BlockingClient", "CSystem", "ClusterModel", "Console", "EventLoop",
+            "Import", "JoinTokens", "LocalDatabase", "Maintenance", "NodeConfig", "NodeLogging", "NodeRuntime", "Provisioning", "Restore", "SystemIO",
+            "TLS", "Telemetry",
         ]),
 
     module(
         "Sources/Node/NodeRuntime",
         [
-            "AdminAPI", "AdminService", "Authentication", "Backup", "CSystem", "ClusterModel", "Consensus", "ConsistencyCheck", "DataDirectory",
-            "Digests",
-            "EventLoop", "HTTPFrontEnd", "JoinTokens", "LocalDatabase", "Logging", "MariaDBConnector", "MariaDBServer", "Master", "Monitoring",
-            "MySQLFrontEnd",
-            "NodeConfig", "NodeCore", "NodeLogging", "PeerProtocol", "PeerTransport", "Replication", "ReplicationLog", "SessionRuntime", "Slave",
-            "Snapshots", "StatementGate", "SystemIO", "TableChecksums", "Telemetry", "TextFrontEnd", "TextProtocol",
+            "AdminAPI", "AdminService", "Authentication", "Backup", "BackupMachine", "CSystem", "ClusterModel", "Consensus", "ConsistencyCheck",
+            "DataDirectory", "Digests", "EventLoop", "HTTPFrontEnd", "JoinTokens", "LocalDatabase", "Logging", "MariaDBConnector", "MariaDBServer",
+            "Master", "Monitoring", "MySQLFrontEnd", "NodeConfig", "NodeCore", "NodeLogging", "PeerProtocol", "PeerTransport", "Replication",
+            "ReplicationLog", "SessionRuntime", "Slave", "Snapshots", "StatementGate", "SystemIO", "TableChecksums", "Telemetry", "TextFrontEnd",
+            "TextProtocol",
         ], plugins: ["BuildCommit"]),
     module(
         "Sources/Node/NodeCore",
@@ -173,6 +171,7 @@ let product: [Target] = [
             "ClusterModel", "Consensus", "DataDirectory", "Digests", "EventLoop", "NodeConfig", "NodeCore", "NodeLogging", "PeerProtocol",
             "Replication", "SystemIO", "Telemetry",
         ]),
+    pure("Sources/Cluster/BackupMachine", ["ClusterModel"]),
     pure("Sources/Cluster/Replication", ["BinlogFormat", "ClusterModel"]),
     pure("Sources/Cluster/Consensus", ["ClusterModel"], settings: simulated),
 
@@ -193,23 +192,26 @@ let product: [Target] = [
     module(
         "Sources/MariaDB/Import",
         [
-            "AdminAPI", "BinlogFormat", "BlockingClient", "COpenSSL", "CSystem", "ClusterModel", "Digests", "LocalDatabase", "NodeConfig",
-            "StatementGate", "SystemIO",
+            "AdminAPI", "BinlogFormat", "BlockingClient", "COpenSSL", "CSystem", "ClusterModel", "Digests", "ImportMachine", "LocalDatabase",
+            "NodeConfig", "StatementGate", "SystemIO",
         ]),
+    pure("Sources/MariaDB/ImportMachine", ["AdminAPI", "ClusterModel"]),
     module("Sources/MariaDB/BlockingClient", ["CMariaDB", "ClusterModel", "LocalDatabase", "TableChecksums"]),
     module(
         "Sources/MariaDB/Restore",
-        ["BackupRepository", "BinlogFormat", "BlockingClient", "CSystem", "ClusterModel", "Digests", "MariaDBServer", "StatementGate", "SystemIO"]),
+        [
+            "AdminAPI", "BackupRepository", "BinlogFormat", "BlockingClient", "CSystem", "ClusterModel", "Digests", "MariaDBServer", "StatementGate",
+            "SystemIO",
+        ]),
     module(
         "Sources/Storage/BackupRepository",
-        ["BinlogFormat", "BlockingClient", "CCurl", "CZstd", "ClusterModel", "Digests", "NodeConfig", "StatementGate", "SystemIO"]),
+        ["AdminAPI", "BinlogFormat", "BlockingClient", "CCurl", "CZstd", "ClusterModel", "Digests", "NodeConfig", "StatementGate", "SystemIO"]),
     module(
         "Sources/Cluster/Backup",
         [
-            "AdminAPI", "BackupRepository", "BlockingClient", "ClusterModel", "DataDirectory", "Digests", "EventLoop", "LocalDatabase",
-            "MariaDBConnector",
-            "Consensus", "MariaDBServer", "NodeConfig", "NodeCore", "NodeLogging", "ReplicationLog", "Restore", "Snapshots", "SystemIO",
-            "Telemetry",
+            "AdminAPI", "BackupMachine", "BackupRepository", "BlockingClient", "ClusterModel", "Consensus", "DataDirectory", "Digests", "EventLoop",
+            "LocalDatabase", "MariaDBConnector", "MariaDBServer", "NodeConfig", "NodeCore", "NodeLogging", "ReplicationLog", "Restore", "Snapshots",
+            "SystemIO", "Telemetry",
         ]),
     module("Sources/MariaDB/MariaDBConnector", ["CMariaDB", "ClusterModel", "DequeModule", "Digests", "EventLoop", "MySQLProtocol", "SystemIO"]),
     module("Sources/MariaDB/MariaDBServer", ["CSystem", "ClusterModel", "SystemIO"]),
@@ -343,6 +345,8 @@ let testTargets: [Target] = [
             "ReplicationLog", "Slave", "TestSupport",
         ]),
     tests("Tests/SnapshotsTests", ["ClusterModel", "EventLoop", "Replication", "ReplicationLog", "Snapshots", "TestSupport", "TextProtocol"]),
+    tests("Tests/BackupMachineTests", ["BackupMachine", "ClusterModel"]),
+    tests("Tests/ImportMachineTests", ["AdminAPI", "ClusterModel", "ImportMachine"]),
     tests("Tests/SystemIOTests", ["SystemIO"]),
     tests("Tests/StatementGateTests", ["ClusterModel", "StatementGate"]),
     tests("Tests/SuiteTests", ["SuiteCore", "TableChecksums"]),

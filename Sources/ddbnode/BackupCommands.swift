@@ -1,3 +1,4 @@
+import AdminAPI
 import AdminClient
 import ArgumentParser
 import BackupRepository
@@ -78,11 +79,12 @@ private func parseMoment(_ text: String) throws -> Moment {
     return moment
 }
 
-private func parseTableName(_ text: String) throws -> [String] {
+private func parseTableName(_ text: String) throws -> QualifiedName {
     guard let match = text.wholeMatch(of: /(`(?:[^`]|``)+`|[^.`]+)\.(`(?:[^`]|``)+`|[^.`]+)/) else {
         throw ValidationError("A table has the form database.table, with backquotes around a name that has a dot, is \"\(text)\".")
     }
-    return [match.1, match.2].map { $0.first == "`" ? String($0.dropFirst().dropLast()).replacing("``", with: "`") : String($0) }
+    let names: [String] = [match.1, match.2].map { $0.first == "`" ? String($0.dropFirst().dropLast()).replacing("``", with: "`") : String($0) }
+    return QualifiedName(database: names[0], table: names[1])
 }
 
 private func absolutePath(ofDirectory path: String) throws(CommandFailure) -> String {
@@ -251,9 +253,10 @@ struct RestoreTableCommand: ParsableCommand {
 
     func run() throws {
         let table = try parseTableName(words.last ?? "")
-        let name = try newName.map(parseTableName) ?? [table[0], table[1] + "_restored"]
+        let name = try newName.map(parseTableName) ?? QualifiedName(database: table.database, table: table.table + "_restored")
         try cluster.run(at: try words.dropLast().first.map(parseEndpoint)) { client, terminal in
-            try BackupClient(client, terminal).restore(table: table, as: name, target: moment.target(terminal).message, history: moment.history)
+            try BackupClient(client, terminal).restore(
+                TableRestoreRequest(table: table, copy: name, target: moment.target(terminal), history: moment.history))
             return 0
         }
     }
@@ -286,11 +289,10 @@ struct LogCommand: ParsableCommand {
             let start = try since.map {
                 try BackupSettings.milliseconds(in: $0).map { Moment(seconds: Moment.now.seconds - $0 / 1000) } ?? parseMoment($0)
             }
-            let values: [String: String?] = [
-                "table": try table.map(parseTableName)?.joined(separator: "."), "kind": kind?.lowercased(), "since": start?.text, "limit": "\(limit)",
-            ]
+            let query: LogQuery = LogQuery(
+                table: try table.map(parseTableName)?.description, kind: kind?.lowercased(), since: start, limit: Int(limit))
             try cluster.run(at: node) { client, terminal in
-                try BackupClient(client, terminal).search(values)
+                try BackupClient(client, terminal).search(query)
                 return 0
             }
         }

@@ -1,3 +1,4 @@
+import AdminAPI
 import AdminClient
 import ArgumentParser
 import ClusterModel
@@ -28,8 +29,8 @@ struct SourceOptions: ParsableArguments {
     @OptionGroup var output: OutputOptions
     @OptionGroup var encryption: TLSOptions
 
-    func run(_ body: (ImportClient, ImportClient.Source) throws -> Int32) throws {
-        guard var source = ImportClient.Source(url: from) else {
+    func run(_ body: (ImportClient, ImportSource) throws -> Int32) throws {
+        guard var source = ImportSource(url: from) else {
             throw ValidationError("--from must be mysql://user@host:port, without a password; give that with --password-file.")
         }
         source.password = try password(from: passwordFile, for: "\(source.user) on the source")

@@ -126,7 +126,9 @@ struct RepositoryTests {
             "SET STATEMENT lock_wait_timeout=1 FOR ALTER ONLINE IGNORE TABLE t DROP c": ["d.t", "alter"],
         ]
         for (sql, change) in changes {
-            #expect(LogSearch.definitionChange(LoggedStatement(Array(sql.utf8), database: "d", mode: .standard)) == change)
+            #expect(
+                LogSearch.definitionChange(LoggedStatement(Array(sql.utf8), database: "d", mode: .standard))
+                    == LogSearch.Change(table: change[0], kind: change[1]))
         }
     }
 }

@@ -71,14 +71,8 @@ struct ImportTextTests {
     }
 
     @Test(arguments: ["", "pässword"]) func `a sealed password opens only with its key`(password: String) throws {
-        let sealed = try SourceServer(address: NodeAddress(host: "h", port: 1), user: "u", password: password).sealedPassword(key: [1])
-        #expect(SourceServer.password(sealed: sealed, key: [1]) == password)
-        #expect(SourceServer.password(sealed: sealed, key: [2]) == nil)
-    }
-
-    @Test func `messages keep any text`() {
-        let rows = [["a b/,", ""], ["\n😀"]]
-        #expect(CommandMessage.decode(CommandMessage.encode(rows)) == rows)
-        #expect(CommandMessage.decode("6x") == nil)
+        let sealed = try ImportSource(address: NodeAddress(host: "h", port: 1), user: "u", password: password).sealedPassword(key: [1])
+        #expect(ImportSource.password(sealed: sealed, key: [1]) == password)
+        #expect(ImportSource.password(sealed: sealed, key: [2]) == nil)
     }
 }

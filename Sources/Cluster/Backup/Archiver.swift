@@ -1,3 +1,4 @@
+import BackupMachine
 import BackupRepository
 import BlockingClient
 import ClusterModel
@@ -9,7 +10,9 @@ import ReplicationLog
 
 /// Passes the master's committed transactions to an `ArchiveWriter`, until it is stopped or fails. A slow repository only pauses its reading.
 @LoopActor final class Archiver {
-    enum Ending {
+    /// No event follows `failed` or `gap`.
+    enum Event {
+        case advanced(ArchiveEnd)
         case failed(String)
         /// The node's log no longer reaches back to the archive's end.
         case gap
@@ -28,7 +31,7 @@ import ReplicationLog
     private let queue: DispatchQueue = DispatchQueue(label: "ddbnode.archive")
     private let box: WriterBox = WriterBox()
     private let hasQuorum: @LoopActor () -> Bool
-    private var ended: (@LoopActor (Ending) -> Void)?
+    private var report: (@LoopActor (Event) -> Void)?
     private var reader: CommittedLogReader?
     private var buffer: [UInt8] = []
     private var isWriting: Bool = false
@@ -36,8 +39,8 @@ import ReplicationLog
     private var goal: (position: Position, time: Moment?)?
     private(set) var history: History
 
-    init(_ context: NodeContext, _ history: History, hasQuorum: @escaping @LoopActor () -> Bool, ended: @escaping @LoopActor (Ending) -> Void) {
-        (self.context, self.history, self.hasQuorum, self.ended) = (context, history, hasQuorum, ended)
+    init(_ context: NodeContext, _ history: History, hasQuorum: @escaping @LoopActor () -> Bool, report: @escaping @LoopActor (Event) -> Void) {
+        (self.context, self.history, self.hasQuorum, self.report) = (context, history, hasQuorum, report)
         let (access, box) = (BackupAccess(context), box)
         queue.perform { () throws(OperationFailure) in
             box.writer = try ArchiveWriter(history, binlogStart: access.binlogStart())
@@ -47,19 +50,19 @@ import ReplicationLog
     }
 
     func stop() {
-        ended = nil
+        report = nil
         reader.take()?.close()
     }
 
-    private func end(_ ending: Ending) {
-        let report = ended
+    private func end(_ event: Event) {
+        let last = report
         stop()
-        report?(ending)
+        last?(event)
     }
 
     /// Retained files have the transactions that this node received as a slave, and its binlog has the later ones.
     private func readNextSource() {
-        guard ended != nil else { return }
+        guard report != nil else { return }
         guard let file = context.replicationLog.committedFile(after: history.end) else { return followBinlog() }
         let cursor = LogFileCursor(file, after: history.end)
         write(currentAt: nil, then: { [self] in readNextSource() }) { writer throws(OperationFailure) in
@@ -88,7 +91,7 @@ import ReplicationLog
 
     private func scheduleInterval() {
         context.loop.after(milliseconds: Self.flushIntervalMs) { [self] in
-            guard ended != nil else { return }
+            guard report != nil else { return }
             // The current second can still get commits.
             goal = goal ?? (context.appliedPosition.value, hasQuorum() ? Moment(seconds: Moment.now.seconds - 1) : nil)
             advance()
@@ -130,7 +133,8 @@ import ReplicationLog
             case .failure(let error): end(.failed(error.description))
             case .success(let written):
                 history = written
-                if ended != nil { next() }
+                report?(.advanced(written.archiveEnd))
+                if report != nil { next() }
             }
         }
     }

@@ -1,3 +1,4 @@
+import BackupMachine
 import BackupRepository
 import BlockingClient
 import ClusterModel
@@ -53,6 +54,22 @@ struct BackupAccess: Sendable {
         return try History(creating: identity.history, in: repository, after: committed())
     }
 
+    /// Applies the retention. Returns nil if the repository no longer has the history.
+    func review(_ history: History, mayExpire: Bool) throws(OperationFailure) -> HistoryContents? {
+        guard try history.isStored() else { return nil }
+        // Opening the repository again reads its header, which every restore needs.
+        _ = try Repository(settings.backup)
+        if mayExpire, let keepMs = BackupSettings.milliseconds(in: settings.backup.keep) {
+            let cutoff: Moment = Moment(seconds: Moment.now.seconds - keepMs / 1000)
+            try history.expire(before: cutoff)
+            // An earlier history is deleted only when this one covers the whole period.
+            if try history.bases().first.map({ $0.time <= cutoff }) == true {
+                for other in try history.repository.histories() where other.id < history.id && other.endTime < cutoff { try other.remove() }
+            }
+        }
+        return try history.contents()
+    }
+
     private func owned(_ repository: Repository, by identity: ArchiveIdentity) throws(OperationFailure) -> Repository {
         guard repository.clusterID == identity.clusterID else {
             throw OperationFailure("\(repository.location) is another cluster's repository; set backup.repository to an empty directory or prefix")
@@ -67,6 +84,12 @@ struct BackupAccess: Sendable {
         defer { close(descriptor) }
         return (try? FileIO.read(descriptor, from: 0, count: 4096)) ?? []
     }
+}
+
+extension History {
+    var archiveEnd: ArchiveEnd { ArchiveEnd(position: end, time: endTime) }
+
+    func contents() throws(OperationFailure) -> HistoryContents { HistoryContents(baseTimes: try baseTimes(), lastDrill: lastDrill()) }
 }
 
 extension DispatchQueue {

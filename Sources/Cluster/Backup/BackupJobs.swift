@@ -4,7 +4,6 @@ import BlockingClient
 import ClusterModel
 import Dispatch
 import EventLoop
-import Glibc
 import NodeCore
 import Restore
 import Synchronization
@@ -15,11 +14,13 @@ import SystemIO
     /// The state of one job, which its thread and the loop share.
     final class Job: Sendable {
         let id: String = History.makeID()
-        let progress: Mutex<String> = Mutex("starting")
-        let result: Mutex<Result<[[String]], OperationFailure>?> = Mutex(nil)
+        private let state: Mutex<BackupJobStatus> = Mutex(.running(progress: "starting"))
 
-        func report(_ text: String) { progress.withLock { $0 = text } }
-        var isDone: Bool { result.withLock { $0 != nil } }
+        var status: BackupJobStatus { state.withLock(\.self) }
+        var isDone: Bool { if case .running = status { false } else { true } }
+
+        func report(_ text: String) { state.withLock { if case .running = $0 { $0 = .running(progress: text) } } }
+        func finish(_ result: BackupJobStatus) { state.withLock { $0 = result } }
     }
 
     private static let jobsMax: Int = 16
@@ -49,55 +50,50 @@ import SystemIO
         return job
     }
 
-    /// Each row is a name and a value. The value of a `row` is a `CommandMessage`.
-    func status(of id: String) -> [[String]] {
-        guard let job = jobs.first(where: { $0.id == id }) else {
-            return [["error", "the job was lost in a restart or a change of master; run it again"]]
-        }
-        switch job.result.withLock(\.self) {
-        case nil: return [["progress", job.progress.withLock(\.self)]]
-        case .failure(let error): return [["error", error.description]]
-        case .success(let rows): return [["done", "true"]] + rows.map { ["row", CommandMessage.encode([$0])] }
-        }
+    func status(of id: String) -> BackupJobStatus {
+        jobs.first { $0.id == id }?.status ?? .failed("the job was lost in a restart or a change of master; run it again")
     }
 
     private func run(
         _ job: Job, on queue: DispatchQueue, done: @escaping @LoopActor @Sendable (OperationFailure?) -> Void,
-        _ work: @escaping @Sendable () throws(OperationFailure) -> [[String]]
+        _ work: @escaping @Sendable () throws(OperationFailure) -> BackupJobStatus
     ) {
         queue.perform(work) { result in
-            job.result.withLock { $0 = result }
-            if case .failure(let error) = result { done(error) } else { done(nil) }
+            switch result {
+            case .success(let status):
+                job.finish(status)
+                done(nil)
+            case .failure(let error):
+                job.finish(.failed(error.description))
+                done(error)
+            }
         }
     }
 
-    func search(_ values: [String: String], in history: History, job: Job) {
-        let since = Moment(values["since"] ?? "") ?? Moment(seconds: Moment.now.seconds - 86_400)
-        let search = LogSearch(
-            table: values["table"], kind: values["kind"], since: since, limit: min(10_000, max(1, Int(values["limit"] ?? "") ?? 100)))
+    func search(_ query: LogQuery, in history: History, job: Job) {
+        let search: LogSearch = LogSearch(query)
         job.report("searching the archive")
-        run(job, on: searches, done: { _ in }) { () throws(OperationFailure) in try search.run(current: history) }
+        run(job, on: searches, done: { _ in }) { () throws(OperationFailure) in .done(try search.run(current: history)) }
     }
 
     func restoreTable(
-        _ values: [String: String], _ history: History, _ access: BackupAccess, _ gate: WriteGate, job: Job,
+        _ request: TableRestoreRequest, _ history: History, _ access: BackupAccess, _ gate: WriteGate, job: Job,
         done: @escaping @LoopActor @Sendable (OperationFailure?) -> Void
     ) {
-        let restore = TableRestore(
-            table: ["database", "table"].compactMap { values[$0] }, as: ["new_database", "new_table"].compactMap { values[$0] })
+        let restore: TableRestore = TableRestore(table: request.table, as: request.copy)
         run(job, on: restores, done: done) { () throws(OperationFailure) in
-            guard let target = RestoreTarget(message: values["target"] ?? "") else { throw OperationFailure("the request names no moment") }
+            guard let target = request.target else { throw OperationFailure("the request names no moment") }
             let live = try access.connect()
             try restore.check(on: live)
             try history.writeState()
-            let plan = try RestorePlan(history.repository, target: target, history: values["history"], preferring: history.id)
+            let plan = try RestorePlan(history.repository, target: target, history: request.history, preferring: history.id)
             let restored = try RestoredDatabase(plan, work: access.scratchDirectory, program: access.serverProgram, progress: job.report)
             let count = try restore.run(from: restored, to: live) { text in
                 job.report(text)
                 // These batches bypass flow control, so they make way while applications are throttled.
                 if gate.isThrottling { SystemThread.pause(milliseconds: Self.throttledPauseMs) }
             }
-            return [["\(count)", "\(restored.position)", restored.time.text]]
+            return .done([RestoredTable(rowCount: count, position: "\(restored.position)", time: restored.time.text)])
         }
     }
 
@@ -105,7 +101,7 @@ import SystemIO
         run(Job(), on: restores, done: done) { () throws(OperationFailure) in
             let plan = try RestorePlan(history.repository, target: .latest, history: history.id)
             _ = try RestoredDatabase.drill(plan, work: access.scratchDirectory, program: access.serverProgram) { _ in }
-            return []
+            return .done(encodedRecords: [])
         }
     }
 }

@@ -1,4 +1,5 @@
 package import AdminAPI
+package import BackupMachine
 import BackupRepository
 import BlockingClient
 package import ClusterModel
@@ -6,311 +7,236 @@ package import Consensus
 import DataDirectory
 import Dispatch
 package import EventLoop
-import Glibc
 import LocalDatabase
 import NodeConfig
 package import NodeCore
 import NodeLogging
 import ReplicationLog
 import Restore
-import Synchronization
 package import SystemIO
 package import Telemetry
 
 @LoopActor package protocol BackupDelegate: AnyObject {
-    var backupDuty: BackupService.Duty { get }
+    var backupDuty: BackupConditions.Duty { get }
     var logHistory: LogHistory? { get }
     var nodeStatuses: [NodeStatus] { get }
 }
 
-/// Archives, takes base backups, expires them and runs drills while this node is master. On every node, it keeps the log until it is archived.
+/// Performs the actions of a `BackupMachine`, and starts operators' jobs. It keeps the node's log until that is archived.
 @LoopActor package final class BackupService {
-    /// `pausedMaster` is a master that must not write now.
-    package enum Duty { case none, slave, pausedMaster, master }
-
-    private static let retryMs: Int = 2000
-    private static let reviewIntervalMs: Int = 30_000
-    private static let staleSeconds: Int = 30
-
     private let context: NodeContext
     private unowned let delegate: any BackupDelegate
     private let queue: DispatchQueue = DispatchQueue(label: "ddbnode.repository")
     private let jobs: BackupJobs = BackupJobs()
-    private var schedule: BackupSchedule = BackupSchedule()
+    private var machine: BackupMachine = BackupMachine(now: .now)
     private var archiver: Archiver?
-    private var base: BaseBackup?
-    private var baseJobs: [BackupJobs.Job] = []
+    /// The running base backup, and the job of the operator who has asked for it.
+    private var base: (backup: BaseBackup, job: BackupJobs.Job?)?
     private var pin: RetentionPin?
-    /// The end of the archive, as far as this node knows.
-    private var archived: (position: Position, time: Moment)?
-    /// The history that cannot be continued, and the reason. It is cleared by the next base backup.
-    private var broken: (history: String, reason: String)?
-    /// On a slave, the end of an archive that no longer advances. A master without backup settings cannot report that itself.
-    private var stalledAt: Moment?
-    private var error: String?
-    private var isBusy: Bool = false, isDrilling: Bool = false
-    /// The value of `masterEpoch` at the last tick. A node can lose and regain the role between two ticks.
-    private var lastMasterEpoch: Epoch?
-    /// Whether the archive must start a new history. The file at `newHistoryMarker` records this until that history exists.
-    private var wasPromotedByForce: Bool = false
-    private var nextReviewMs: Int = 0
-    /// The last time at which this node was archiving, or had no reason to.
-    private var lastArchiving: Moment = .now
 
     package init(_ context: NodeContext, delegate: any BackupDelegate) {
-        (self.context, self.delegate) = (context, delegate)
+        self.context = context
+        self.delegate = delegate
         guard isConfigured else { return }
         jobs.removeScratchFiles(BackupAccess(context))
-        pin = context.replicationLog.retainLog { [unowned self] in archiver?.history.end ?? archived?.position ?? .start }
+        pin = context.replicationLog.retainLog { [unowned self] in machine.end?.position ?? .start }
     }
 
     private var settings: BackupSettings { context.settings.backup }
     private var isConfigured: Bool { settings.repository != nil && !context.isWitness }
     private var newHistoryMarker: String { context.directory.path + "/backup.new-history" }
-    private var isMaster: Bool { delegate.backupDuty == .master || delegate.backupDuty == .pausedMaster }
-    private var masterEpoch: Epoch? { isMaster ? context.directory.state.hardState.epoch : nil }
+
+    private var conditions: BackupConditions {
+        func seconds(_ interval: String) -> Int? { BackupSettings.milliseconds(in: interval).map { $0 / 1000 } }
+        return BackupConditions(
+            duty: delegate.backupDuty, epoch: context.directory.state.hardState.epoch, nowMs: EventLoop.nowMs(), now: .now,
+            intervals: BackupIntervals(baseSeconds: seconds(settings.schedule), drillSeconds: seconds(settings.verifySchedule)),
+            hasRunningJob: jobs.hasRunningJob)
+    }
 
     /// Call this once a second.
     package func tick() {
         guard isConfigured else { return }
-        if masterEpoch != lastMasterEpoch {
-            wasPromotedByForce = access(newHistoryMarker, F_OK) == 0
-            stopArchiving()
-            (lastMasterEpoch, nextReviewMs, error, broken, stalledAt, schedule) = (masterEpoch, 0, nil, nil, nil, BackupSchedule())
-        }
-        if archiver != nil || !isMaster { lastArchiving = .now }
-        base?.tick()
-        if !isBusy, EventLoop.nowMs() >= nextReviewMs {
-            if archiver != nil { review() } else if delegate.backupDuty == .master { open() } else if delegate.backupDuty == .slave { observe() }
-        }
-        guard let history = archiver?.history, delegate.backupDuty == .master else { return }
-        if base == nil, !baseJobs.isEmpty || schedule.isBaseDue(settings, at: .now) { takeBase(history) }
-        if let base { for job in baseJobs { job.report(base.progress) } }
-        guard !isDrilling, schedule.isDrillDue(settings, at: .now) else { return }
-        isDrilling = true
-        jobs.drill(history, BackupAccess(context)) { [self] failure in
-            isDrilling = false
-            schedule.drillEnded(error: failure?.description, at: .now)
-            audit("drill", failure)
+        perform(machine.ticked(conditions, wasPromotedByForce: FileIO.exists(newHistoryMarker)))
+        base?.backup.tick()
+        if let base { base.job?.report(base.backup.progress) }
+    }
+
+    /// The marker lasts until the archive has started a new history.
+    package func prepareForcedPromotion() throws(SystemError) {
+        if isConfigured { try TextFile.replace(newHistoryMarker, with: "") }
+    }
+
+    // MARK: Actions
+
+    /// - Parameters:
+    ///   - opened: the history that the repository's answer is about.
+    ///   - job: the job that has asked for a base backup.
+    private func perform(_ actions: [BackupMachine.Action], opened: History? = nil, job: BackupJobs.Job? = nil) {
+        for action in actions {
+            switch action {
+            case .send(let request): send(request)
+            case .startArchiver: if let opened { startArchiver(opened) }
+            case .stopArchiver:
+                archiver.take()?.stop()
+                base?.backup.stop()
+            case .takeBase: if let history = archiver?.history { takeBase(history, for: job) }
+            case .drill: if let history = archiver?.history { drill(history) }
+            case .reportFailure(let reason): context.log.warning("the backup repository cannot be used", ["why": reason])
+            case .reportBrokenChain(let reason):
+                context.log.logAndAudit("the archive starts a new history", ["why": reason], as: .warning)
+            }
         }
     }
 
-    /// The excluded nodes may still be archiving, with other transactions under the same numbers.
-    package func prepareForcedPromotion() throws(SystemError) { if isConfigured { try TextFile.replace(newHistoryMarker, with: "") } }
+    private func send(_ request: BackupMachine.Request) {
+        let access: BackupAccess = BackupAccess(context)
+        switch request {
+        case .readEnd(let toleratesFailure):
+            ask { () throws(OperationFailure) in
+                let history: History? = toleratesFailure ? try? access.findHistory() : try access.findHistory()
+                return .end(history?.archiveEnd)
+            }
+        case .readHistoryID:
+            ask { () throws(OperationFailure) in .historyID(try ArchiveIdentity(on: access.connect())?.history) }
+        case .open(let replacing): open(access, replacing: replacing)
+        case .review(let mayExpire):
+            guard let history = archiver?.history else { return ask { .failed("the archive is not open") } }
+            ask { () throws(OperationFailure) in .reviewed(history: history.id, try access.review(history, mayExpire: mayExpire)) }
+        }
+    }
+
+    private func ask(_ work: @escaping @Sendable () throws(OperationFailure) -> BackupMachine.Answer) {
+        queue.perform(work) { [self] result in
+            switch result {
+            case .success(let answer): perform(machine.repositoryAnswered(answer, conditions))
+            case .failure(let failure): perform(machine.repositoryAnswered(.failed(failure.description), conditions))
+            }
+        }
+    }
+
+    private func open(_ access: BackupAccess, replacing: String?) {
+        queue.perform { [applied = context.appliedPosition] () throws(OperationFailure) -> (History, HistoryContents) in
+            let history: History = try access.openHistory(replacing: replacing) { applied.value }
+            return (history, try history.contents())
+        } done: { [self] result in
+            switch result {
+            case .failure(let failure): perform(machine.repositoryAnswered(.failed(failure.description), conditions))
+            case .success(let (history, contents)):
+                let isInLog: Bool = history.end <= context.appliedPosition.value && delegate.logHistory?.contradicts(history.end) != true
+                let answer: BackupMachine.Answer = .opened(history: history.id, history.archiveEnd, contents, isInLog: isInLog)
+                perform(machine.repositoryAnswered(answer, conditions), opened: history)
+            }
+        }
+    }
+
+    private func startArchiver(_ history: History) {
+        FileIO.removeIfPresent(newHistoryMarker)
+        archiver = Archiver(context, history) { [unowned self] in
+            delegate.backupDuty == .master
+        } report: { [self] event in
+            switch event {
+            case .advanced(let end): machine.archiveAdvanced(to: end)
+            case .failed(let reason): perform(machine.archiverFailed(reason, conditions))
+            case .gap: perform(machine.archiverFoundGap(conditions))
+            }
+        }
+    }
+
+    private func takeBase(_ history: History, for job: BackupJobs.Job?) {
+        let backup: BaseBackup = BaseBackup(context, history, nodes: delegate.nodeStatuses) { [self] result in
+            base = nil
+            switch result {
+            case .failure(let failure):
+                context.log.warning("a base backup has failed", ["why": failure.description])
+                job?.finish(.failed(failure.description))
+                machine.baseEnded(error: failure.description, conditions)
+            case .success(let position):
+                context.log.logAndAudit("a base backup is complete", ["position": "\(position)"])
+                job?.finish(.done([CreatedBase(position: "\(position)", history: history.id)]))
+                machine.baseEnded(error: nil, conditions)
+            }
+        }
+        base = (backup, job)
+    }
+
+    private func drill(_ history: History) {
+        jobs.drill(history, BackupAccess(context)) { [self] failure in
+            machine.drillEnded(error: failure?.description, conditions)
+            audit("drill", failure)
+        }
+    }
 
     private func audit(_ job: String, _ failure: OperationFailure?) {
         context.log.logAndAudit("a backup job has ended", ["job": job, "result": failure?.description ?? "it has succeeded"])
     }
 
-    private func stopArchiving() {
-        if let history = archiver?.history { archived = (history.end, history.endTime) }
-        archiver.take()?.stop()
-        base?.stop()
-        finishBaseJobs(.failure(.transient("the archive has stopped; see ddbnode status")))
-    }
-
-    private func fail(_ reason: String) {
-        if reason != error { context.log.warning("the backup repository cannot be used", ["why": reason]) }
-        (error, nextReviewMs) = (reason, EventLoop.nowMs() + Self.retryMs)
-    }
-
-    private func ask<Value: Sendable>(
-        _ work: @escaping @Sendable () throws(OperationFailure) -> Value, then next: @escaping @LoopActor @Sendable (Value) -> Void
-    ) {
-        isBusy = true
-        queue.perform(work) { [self, lastMasterEpoch] result in
-            isBusy = false
-            guard lastMasterEpoch == masterEpoch else { return }
-            switch result {
-            case .failure(let failure): fail(failure.description)
-            case .success(let value):
-                (error, nextReviewMs) = (nil, EventLoop.nowMs() + Self.reviewIntervalMs)
-                next(value)
-            }
-        }
-    }
-
-    // MARK: The repository
-
-    /// A slave learns how much of its log is archived, and whether it could continue the archive.
-    private func observe() {
-        let (access, isFirstAttempt) = (BackupAccess(context), nextReviewMs == 0)
-        ask { () throws(OperationFailure) -> History? in
-            // The master may be initializing the repository.
-            isFirstAttempt ? try? access.findHistory() : try access.findHistory()
-        } then: { [self] history in
-            if let history { archived = (history.end, history.endTime) }
-            stalledAt = history.flatMap { Moment.now.seconds - $0.endTime.seconds > 2 * Self.staleSeconds ? $0.endTime : nil }
-            if history == nil || stalledAt != nil { nextReviewMs = EventLoop.nowMs() + Self.retryMs }
-        }
-    }
-
-    private func open() {
-        let (access, replacing, applied) = (BackupAccess(context), broken?.history, context.appliedPosition)
-        guard !wasPromotedByForce else {
-            return ask { () throws(OperationFailure) in
-                try ArchiveIdentity(on: access.connect())
-            } then: { [self] identity in
-                (wasPromotedByForce, nextReviewMs) = (false, 0)
-                if let identity { breakChain(identity.history, "this node was promoted by force") }
-            }
-        }
-        ask { () throws(OperationFailure) -> (History, [Moment], Moment?) in
-            let history = try access.openHistory(replacing: replacing) { applied.value }
-            return (history, try history.baseTimes(), history.lastDrill())
-        } then: { [self] history, bases, drill in
-            guard history.end <= context.appliedPosition.value, delegate.logHistory?.contradicts(history.end) != true else {
-                return breakChain(history.id, "the cluster has lost transactions that are archived")
-            }
-            unlink(newHistoryMarker)
-            (schedule.firstBase, schedule.lastBase, schedule.lastDrill) = (bases.first, bases.last, drill)
-            archiver = Archiver(context, history) { [unowned self] in
-                delegate.backupDuty == .master
-            } ended: { [self] ending in
-                stopArchiving()
-                switch ending {
-                case .failed(let reason): fail(reason)
-                case .gap: breakChain(history.id, "the log was purged before it was archived")
-                }
-            }
-        }
-    }
-
-    private func breakChain(_ history: String, _ reason: String) {
-        context.log.logAndAudit("the archive starts a new history", ["why": reason], as: .warning)
-        (broken, nextReviewMs, schedule) = ((history, reason), 0, BackupSchedule())
-    }
-
-    /// Applies the retention, and notices drills and deletions by others.
-    private func review() {
-        guard let history = archiver?.history else { return }
-        let cutoff = BackupSettings.milliseconds(in: settings.keep).map { Moment(seconds: Moment.now.seconds - $0 / 1000) }
-        // A running restore may be reading the oldest objects, and a running base backup has no manifest yet.
-        let (mayExpire, access) = (!isDrilling && !jobs.hasRunningJob && base == nil, BackupAccess(context))
-        ask { () throws(OperationFailure) -> ([Moment], Moment?)? in
-            // Opening the repository again reads its header, which every restore needs.
-            guard try history.isStored() else { return nil }
-            _ = try Repository(access.settings.backup)
-            if let cutoff, mayExpire {
-                try history.expire(before: cutoff)
-                // An earlier history is deleted only when this one covers the whole period.
-                if try history.bases().first.map({ $0.time <= cutoff }) == true {
-                    for other in try history.repository.histories() where other.id < history.id && other.endTime < cutoff { try other.remove() }
-                }
-            }
-            return (try history.baseTimes(), history.lastDrill())
-        } then: { [self] found in
-            guard archiver?.history.id == history.id else { return }
-            guard let (bases, drill) = found else {
-                stopArchiving()
-                return breakChain(history.id, "the repository no longer has this history")
-            }
-            if let drill, schedule.lastDrill.map({ $0 < drill }) ?? true { schedule.drillEnded(error: nil, at: drill) }
-            if base == nil, bases.last.map({ $0.seconds + 1 >= schedule.lastBase?.seconds ?? 0 }) ?? true { schedule.lastBase = bases.last }
-            schedule.firstBase = bases.first
-        }
-    }
-
-    private func takeBase(_ history: History) {
-        base = BaseBackup(context, history, nodes: delegate.nodeStatuses) { [self] result in
-            base = nil
-            finishBaseJobs(result.map { [["\($0)", history.id]] })
-            switch result {
-            case .failure(let failure):
-                context.log.warning("a base backup has failed", ["why": failure.description])
-                schedule.baseEnded(error: failure.description, at: .now)
-            case .success(let position):
-                context.log.logAndAudit("a base backup is complete", ["position": "\(position)"])
-                schedule.baseEnded(error: nil, at: .now)
-                (broken, nextReviewMs) = (nil, 0)
-            }
-        }
-    }
-
-    private func finishBaseJobs(_ result: Result<[[String]], OperationFailure>) {
-        for job in baseJobs { job.result.withLock { $0 = result } }
-        baseJobs = []
-    }
-
     // MARK: Commands
 
     package func perform(_ action: BackupAction, _ message: String) throws(ReplyError) -> AdminTable {
-        let values = CommandMessage.values(CommandMessage.decode(message) ?? [])
-        guard isConfigured else { throw ReplyError(.badRequest, "this node has no backups; set backup.repository on all nodes, and restart them") }
-        guard action != .status else { return AdminTable(["name", "value"], jobs.status(of: values["job"] ?? "")) }
-        guard isMaster else { throw ReplyError(.notMaster, "only the master runs backup jobs") }
-        if archiver == nil, let error { throw ReplyError(.notReady, error) }
-        let job = try jobs.add()
-        start(action, values, job, after: (context.appliedPosition.value, .now), attemptsLeft: 300)
+        guard isConfigured else {
+            throw ReplyError(.badRequest, "this node has no backups; set backup.repository on all nodes, and restart them")
+        }
+        let request: BackupRequest = BackupRequest(action, message: message) { Moment($0) }
+        if case .status(let id) = request { return jobs.status(of: id).table }
+        guard conditions.isMaster else { throw ReplyError(.notMaster, "only the master runs backup jobs") }
+        if archiver == nil, let error = machine.error { throw ReplyError(.notReady, error) }
+        let job: BackupJobs.Job = try jobs.add()
+        // A restore by time needs the archive to cover the current second too.
+        let needed: ArchiveEnd = ArchiveEnd(
+            position: context.appliedPosition.value, time: action == .restoreTable ? .now : Moment(seconds: .min))
+        start(request, job, onceArchived: needed, attemptsLeft: 300)
         return AdminTable(["name", "value"], [["job", job.id]])
     }
 
     /// A job sees everything that was committed before it was requested.
-    private func start(
-        _ action: BackupAction, _ values: [String: String], _ job: BackupJobs.Job, after request: (Position, Moment), attemptsLeft: Int
-    ) {
-        guard let history = archiver?.history, history.end >= request.0, history.endTime >= request.1 || action != .restoreTable,
-            base == nil || action != .create
+    private func start(_ request: BackupRequest, _ job: BackupJobs.Job, onceArchived needed: ArchiveEnd, attemptsLeft: Int) {
+        guard let history = archiver?.history, history.end >= needed.position, history.endTime >= needed.time,
+            base == nil || request != .create
         else {
-            guard attemptsLeft > 0 else { return job.result.withLock { $0 = .failure(.transient(error ?? "the archive has not caught up in 30 s")) } }
-            job.report(base.map { "waiting for a running base backup: \($0.progress)" } ?? "waiting for the archive")
-            let left = attemptsLeft - (base == nil ? 1 : 0)
-            context.loop.after(milliseconds: 100) { [self] in start(action, values, job, after: request, attemptsLeft: left) }
+            guard attemptsLeft > 0 else { return job.finish(.failed(machine.error ?? "the archive has not caught up in 30 s")) }
+            job.report(base.map { "waiting for a running base backup: \($0.backup.progress)" } ?? "waiting for the archive")
+            let left: Int = attemptsLeft - (base == nil ? 1 : 0)
+            context.loop.after(milliseconds: 100) { [self] in start(request, job, onceArchived: needed, attemptsLeft: left) }
             return
         }
-        switch action {
-        case .create:
-            baseJobs.append(job)
-            takeBase(history)
-        case .search: jobs.search(values, in: history, job: job)
-        case .restoreTable:
-            jobs.restoreTable(values, history, BackupAccess(context), context.writeGate, job: job) { [self] in audit("restore-table", $0) }
+        switch request {
+        case .create: perform(machine.baseRequested(), job: job)
+        case .search(let query): jobs.search(query, in: history, job: job)
+        case .restoreTable(let restore):
+            jobs.restoreTable(restore, history, BackupAccess(context), context.writeGate, job: job) { [self] in
+                audit("restore-table", $0)
+            }
         case .status: break
         }
     }
 
     // MARK: Reports
 
-    private var lastRestorable: Moment? {
-        schedule.lastBase.map { max($0, archiver?.history.endTime ?? archived?.time ?? $0) }
-    }
+    private var isReporting: Bool { isConfigured && conditions.isMaster }
 
     package var times: BackupTimes? {
-        guard isConfigured, isMaster else { return nil }
-        var times = BackupTimes()
-        (times.firstRestorableMs, times.lastRestorableMs) = ((schedule.firstBase?.seconds ?? 0) * 1000, (lastRestorable?.seconds ?? 0) * 1000)
-        times.lastDrillMs = (schedule.lastDrill?.seconds ?? 0) * 1000
-        (times.isChainBroken, times.isDrillOverdue) = (broken != nil, schedule.isDrillOverdue(settings, at: .now))
+        guard isReporting else { return nil }
+        var times: BackupTimes = BackupTimes()
+        times.firstRestorableMs = (machine.schedule.firstBase?.seconds ?? 0) * 1000
+        times.lastRestorableMs = (machine.lastRestorable?.seconds ?? 0) * 1000
+        times.lastDrillMs = (machine.schedule.lastDrill?.seconds ?? 0) * 1000
+        times.isChainBroken = machine.isChainBroken
+        times.isDrillOverdue = machine.schedule.isDrillOverdue(conditions.intervals, at: .now)
         return times
     }
 
-    package var healthProblem: String? {
-        if let error { return "Backups do not work: \(error)." }
-        if let stalledAt { return "The archive is complete only up to \(stalledAt.text); check that the master has the same backup settings." }
-        guard isConfigured, isMaster else { return nil }
-        if let broken { return "The backup chain is broken, because \(broken.reason); a new base backup will continue it." }
-        if let reason = schedule.baseError { return "The last base backup has failed: \(reason)." }
-        if let reason = schedule.drillError { return "The last restore drill has failed: \(reason)." }
-        let time = archiver?.history.endTime ?? lastArchiving
-        guard Moment.now.seconds - time.seconds > Self.staleSeconds else { return nil }
-        guard archiver != nil else { return "Nothing is archived, because the repository does not answer." }
-        return "The archive is complete only up to \(time.text)."
-    }
-
-    package var summary: String? {
-        guard isConfigured, isMaster else { return nil }
-        guard let first = schedule.firstBase, let last = lastRestorable else { return "There is no base backup yet." }
-        return "Backups can restore \(first.text) to \(last.text). "
-            + (schedule.lastDrill.map { "The last drill was at \($0.text)." } ?? "No drill has run yet.")
-    }
+    package var healthProblem: String? { isConfigured ? machine.healthProblem(conditions) : nil }
+    package var summary: String? { isReporting ? machine.summary : nil }
 
     package var statusFields: [StatusField] {
-        guard isConfigured, isMaster else { return [] }
+        guard isReporting else { return [] }
         return [
-            StatusField("backup.history", archiver?.history.id ?? "-"), StatusField("backup.archived", archiver?.history.end.description ?? "-"),
-            StatusField("backup.first_restorable", schedule.firstBase?.text ?? "-"),
-            StatusField("backup.last_restorable", lastRestorable?.text ?? "-"),
-            StatusField("backup.last_drill", schedule.lastDrill?.text ?? "-"),
+            StatusField("backup.history", machine.history ?? "-"),
+            StatusField("backup.archived", archiver?.history.end.description ?? "-"),
+            StatusField("backup.first_restorable", machine.schedule.firstBase?.text ?? "-"),
+            StatusField("backup.last_restorable", machine.lastRestorable?.text ?? "-"),
+            StatusField("backup.last_drill", machine.schedule.lastDrill?.text ?? "-"),
         ]
     }
 }

@@ -1,3 +1,4 @@
+import BackupMachine
 import BackupRepository
 import BlockingClient
 import ClusterModel
@@ -30,7 +31,7 @@ import Snapshots
 
     func stop() {
         fetch.take()?.stop()
-        done.take()?(.failure(.transient("the base backup was interrupted by a change of master or of the repository's state")))
+        done.take()?(.failure(.transient(BackupMachine.interruptedBaseReason)))
     }
 
     private func askNextDonor(after reason: String) {

@@ -40,9 +40,10 @@ package enum AdminCommand: Equatable, Sendable {
     case revokeToken(id: String)
     /// Exchanges a join token for the cluster's secret. The token itself authorizes the command.
     case redeemToken(TokenProof)
-    /// Asks the master's import worker. The message is an `CommandMessage`, and can contain the source's password.
+    /// Asks the master's import worker. The message is an encoded `ImportRequest`, and can contain the source's password. It stays
+    /// encoded until it reaches the master, so that a node that relays it drops no field of a later release.
     case importing(ImportAction, message: String)
-    /// Starts a backup job on the master, or reports on the last one. The message is a `CommandMessage`.
+    /// Starts a backup job on the master, or reports on the last one. The message is an encoded `BackupRequest`.
     case backup(BackupAction, message: String)
     /// Runs a command on another member.
     indirect case relayed(to: NodeID, AdminCommand)

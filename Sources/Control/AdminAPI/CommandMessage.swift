@@ -1,4 +1,6 @@
-/// Rows of text as one word, for a dot command and for the pipes between a node and its import worker.
+/// The encoding of the typed messages of import and backup: rows of text as one word.
+///
+/// Release 0.2.0 sends it in `.import` and `.backup`, and stores it in `ddbnode.import`.
 package enum CommandMessage {
     package static func encode(_ rows: [[String]]) -> String {
         let digits = Array("0123456789abcdef".utf8)
@@ -22,8 +24,15 @@ package enum CommandMessage {
         return rows
     }
 
-    /// Reads rows of name and value.
-    package static func values(_ rows: [[String]]) -> [String: String] {
+    /// Encodes a row of name and value for each value that is not nil.
+    static func encode(fields: KeyValuePairs<String, String?>) -> String {
+        encode(fields.compactMap { name, value in value.map { [name, $0] } })
+    }
+
+    /// Decodes rows of name and value. A malformed text has none.
+    static func fields(in text: some StringProtocol) -> [String: String] { fields(in: decode(text) ?? []) }
+
+    static func fields(in rows: [[String]]) -> [String: String] {
         Dictionary(rows.filter { $0.count == 2 }.map { ($0[0], $0[1]) }) { first, _ in first }
     }
 }

@@ -1,86 +1,88 @@
 import AdminAPI
 import BlockingClient
 import ClusterModel
-import Glibc
+import ImportMachine
 import LocalDatabase
 import SystemIO
 
-/// Does the work of the recorded phase, and carries out operators' requests. It retries after errors until the import ends.
-///
-///     copying ─► following ─► cutting-over ─► cut-over ─► finished
-///        │           │  ▲──────────┘             │  ▲
-///        ▼           ▼                           ▼  │
-///     aborting ─► aborted ◄── reverted ◄───── reverting
+/// Performs the steps that the `ImportMachine` chooses, until the process ends.
 final class ImportDriver {
-    private static let copyAttemptsMax: Int = 3
+    private static let idleMs: Int = 50
 
     private let cluster: TargetCluster
-    private let status: ImportStatus
+    private let progress: ImportProgress
     private var record: ImportRecord?
     private var follower: BinlogFollower?
     private var watchedSource: BlockingConnection?
-    private var failedCopies: Int = 0
-    /// The reason why the last request failed, until it has been recorded.
-    private var requestError: String?
 
-    init(_ cluster: TargetCluster, _ status: ImportStatus) { (self.cluster, self.status) = (cluster, status) }
+    init(_ cluster: TargetCluster, _ progress: ImportProgress) {
+        self.cluster = cluster
+        self.progress = progress
+    }
 
     func run() -> Never {
-        var backoff: Backoff = Backoff(initialMs: 100, maxMs: 5000)
         while true {
+            let step: ImportMachine.Step = progress.current.nextStep
             do throws(OperationFailure) {
-                try step()
-                backoff.reset()
+                try perform(step)
+                progress.send { $0.stepSucceeded(step) }
             } catch {
-                // Closing the connections rolls back what is open. The record is then read again, because a commit may have succeeded.
-                (follower, watchedSource, record) = (nil, nil, nil)
-                (status["error"], status["lag_ms"]) = (error.description, nil)
-                status["error_is_transient"] = "\(error.isTransient)"
-                let request = status.request?.action
-                for _ in 0..<backoff.next() / 50 where status.request?.action == request { SystemThread.pause(milliseconds: 50) }
+                follower = nil
+                watchedSource = nil
+                record = nil
+                pause(upToMs: progress.send { $0.stepFailed(step, error.problem) })
             }
         }
     }
 
-    private func step() throws(OperationFailure) {
-        let record = if let record { record } else { try ImportRecord(cluster) { [status] in status.show($0) } }
-        self.record = record
-        if let message = requestError { try record.commit([.error: message]) }
-        if requestError.take() != nil { status.request = nil }
-        // The source is restored before any request is considered.
-        if let request = status.request, record.phase != .cuttingOver || request.action != .cutover {
-            return try perform(request.action, request.values, record)
+    /// A new request ends the pause.
+    private func pause(upToMs milliseconds: Int) {
+        let action: ImportAction? = progress.current.requestedAction
+        for _ in 0..<milliseconds / Self.idleMs where progress.current.requestedAction == action {
+            SystemThread.pause(milliseconds: Self.idleMs)
         }
-        try work(record)
-        (status["error"], status["error_is_transient"], status["step"]) = (nil, nil, nil)
     }
 
-    private func work(_ record: ImportRecord) throws(OperationFailure) {
-        switch record.phase {
-        case .none, .aborted, .finished, .copied: SystemThread.pause(milliseconds: 50)
-        case .copying: try copy(record)
-        case .following:
-            let follower = try currentFollower(record)
+    private func perform(_ step: ImportMachine.Step) throws(OperationFailure) {
+        let record: ImportRecord = try currentRecord()
+        switch step {
+        case .loadRecord: break
+        case .recordFailure(let reason): try record.commit([.error: reason])
+        case .perform(let request): try perform(request, record)
+        case .idle: SystemThread.pause(milliseconds: Self.idleMs)
+        case .copy: try copy(record)
+        case .follow:
+            let follower: BinlogFollower = try currentFollower(record)
             try follower.follow(for: .milliseconds(100))
-            status["lag_ms"] = follower.lagMs.map(String.init)
-        case .cuttingOver:
+            progress.send { $0.lagMeasured(follower.lagMs) }
+        case .undoCutover:
             try Cutover.restoreSource(cluster, record)
             let phase: ImportPhase = record[.position].isEmpty ? .copied : .following
-            try record.commit([.phase: phase.rawValue, .restore: "", .error: record[.error].isEmpty ? "the cutover was interrupted" : record[.error]])
-        case .cutOver:
+            let error: String = record[.error].isEmpty ? "the cutover was interrupted" : record[.error]
+            try record.commit([.phase: phase.rawValue, .restore: "", .error: error])
+        case .watchSource:
             try dropOwnAccount(record)
             try watchSource(record)
-        case .reverting:
+        case .undoRevert:
             try setScheduler(record[.scheduler], record)
             try record.commit([.phase: ImportPhase.cutOver.rawValue])
-        case .reverted:
-            guard !record[.restore].isEmpty else { return SystemThread.pause(milliseconds: 50) }
-            try Cutover.restoreSource(cluster, record)
-            try record.commit([.restore: ""])
-        case .aborting:
+        case .restoreSource: try restoreSource(record)
+        case .dropImported:
             try ImportedObjects.drop(record)
             try record.commit([.phase: ImportPhase.aborted.rawValue, .password: "", .notes: "", .restore: ""])
         }
+    }
+
+    private func currentRecord() throws(OperationFailure) -> ImportRecord {
+        if let record { return record }
+        let loaded: ImportRecord = try ImportRecord(cluster) { [progress] state in progress.send { $0.recordChanged(state) } }
+        record = loaded
+        return loaded
+    }
+
+    private func restoreSource(_ record: ImportRecord) throws(OperationFailure) {
+        try Cutover.restoreSource(cluster, record)
+        try record.commit([.restore: ""])
     }
 
     private func dropOwnAccount(_ record: ImportRecord) throws(OperationFailure) {
@@ -95,23 +97,22 @@ final class ImportDriver {
         return current
     }
 
-    /// DDL on the source can spoil one attempt, so an error must recur before the import gives up and empties the cluster.
     private func copy(_ record: ImportRecord) throws(OperationFailure) {
         do throws(OperationFailure) {
             try ImportedObjects.drop(record)
-            try InitialCopy(cluster, record, status).run()
+            try InitialCopy(cluster, record, progress).run()
         } catch {
-            failedCopies += error.isTransient ? 0 : 1
-            guard failedCopies >= Self.copyAttemptsMax else { throw .transient("\(error); the copy starts again") }
-            let message = "the copy was given up, and the source is unchanged: \(error); remove the cause, and run ddbnode import start again"
-            try record.commit([.phase: ImportPhase.aborting.rawValue, .error: message])
+            switch progress.send({ $0.copyFailed(error.problem) }) {
+            case .repeatCopy(let reason): throw .transient(reason)
+            case .abort(let reason): try record.commit([.phase: ImportPhase.aborting.rawValue, .error: reason])
+            }
         }
     }
 
     /// The source may be switched off after a cutover, unless it follows the cluster.
     private func watchSource(_ record: ImportRecord) throws(OperationFailure) {
         let isReverse = !record[.reverse].isEmpty
-        for _ in 0..<5 where status.request == nil { SystemThread.pause(milliseconds: 50) }
+        if progress.current.requestedAction == nil { pause(upToMs: 250) }
         do throws(OperationFailure) {
             let source = if let watchedSource { watchedSource } else { try record.source(cluster).connect(timeoutSeconds: 10) }
             watchedSource = source
@@ -127,7 +128,6 @@ final class ImportDriver {
             }
             if isReverse, let problem = try ReverseReplication.problem(of: source) {
                 try ReverseReplication.redirect(source, to: cluster)
-
                 throw OperationFailure("the source does not follow the cluster: \(problem)")
             }
         } catch {
@@ -142,38 +142,27 @@ final class ImportDriver {
 
     // MARK: Requests
 
-    private func perform(_ action: ImportAction, _ values: [String: String], _ record: ImportRecord) throws(OperationFailure) {
-        do throws(OperationFailure) {
-            if !record[.error].isEmpty { try record.commit([.error: ""]) }
-            switch action {
-            case .start: try start(values, record)
-            case .cutover:
-                let follower = record.phase == .following ? try currentFollower(record) : nil
-                try Cutover(cluster: cluster, record: record, status: status, follower: follower).run(reverse: values["reverse"] == "true")
-                self.follower = nil
-            case .abort: try beginAbort(record)
-            case .revert: try revert(record)
-            case .finish: try finish(record)
-            case .check, .status: break
-            }
-        } catch {
-            // An abort replaces a running request, and remains to be done.
-            guard action == .abort || status.request?.action != .abort else { throw error }
-            requestError = error.description
-            (follower, watchedSource, self.record) = (nil, nil, nil)
-            return
+    private func perform(_ request: ImportRequest, _ record: ImportRecord) throws(OperationFailure) {
+        if !record[.error].isEmpty { try record.commit([.error: ""]) }
+        switch request {
+        case .start(let source): try start(source, record)
+        case .cutover(let reverse):
+            let follower: BinlogFollower? = record.phase == .following ? try currentFollower(record) : nil
+            try Cutover(cluster: cluster, record: record, progress: progress, follower: follower).run(reverse: reverse)
+            self.follower = nil
+        case .abort: try beginAbort(record)
+        case .revert: try revert(record)
+        case .finish: try finish(record)
+        case .check, .status: break
         }
-        (status["error"], status["step"]) = (nil, nil)
-        if status.request?.action == action || record.phase == .cutOver { status.request = nil }
     }
 
     /// For an import that is in progress, this only renews the credentials.
-    private func start(_ values: [String: String], _ record: ImportRecord) throws(OperationFailure) {
-        let server = try SourceServer(values)
+    private func start(_ server: ImportSource, _ record: ImportRecord) throws(OperationFailure) {
         let credentials: [ImportRecord.Key: String] = [
             .address: "\(server.address)", .user: server.user, .password: try server.sealedPassword(key: cluster.key),
         ]
-        (follower, failedCopies) = (nil, 0)
+        follower = nil
         guard !record.phase.isActive else { return try record.commit(credentials) }
         let existing = ImportRecord.encode(try ImportedObjects.existing(on: record.connection))
         try record.begin(credentials.merging([.phase: ImportPhase.copying.rawValue, .existing: existing]) { $1 })
@@ -199,7 +188,7 @@ final class ImportDriver {
         let scheduler = try record.connection.textValue("SELECT @@GLOBAL.event_scheduler") == "ON" ? "ON" : ""
         try record.commit([.phase: ImportPhase.reverting.rawValue, .scheduler: scheduler])
         try setScheduler(scheduler.isEmpty ? "" : "OFF", record)
-        status["step"] = "waiting for the source to catch up"
+        progress.describe("waiting for the source to catch up")
         try ReverseReplication.drain(source, from: record.connection)
         // The source may have been read-only before the cutover too.
         let restore = record.list(.restore) + ["SET GLOBAL read_only=OFF"]
@@ -208,7 +197,7 @@ final class ImportDriver {
             notes.append("The source's events may differ from the cluster's in their statuses (\(error)); check them with SHOW EVENTS.")
         }
         try record.commit([.phase: ImportPhase.reverted.rawValue, .restore: ImportRecord.encode(restore), .notes: ImportRecord.encode(notes)])
-        try work(record)
+        try restoreSource(record)
     }
 
     /// The source stays read-only.
@@ -220,14 +209,5 @@ final class ImportDriver {
         try record.connection.run(ReverseReplication.dropAccountSQL)
         try dropOwnAccount(record)
         try record.commit([.phase: ImportPhase.finished.rawValue, .password: "", .restore: ""])
-    }
-}
-
-extension SourceServer {
-    init(_ values: [String: String]) throws(OperationFailure) {
-        guard let address = NodeAddress(values["address"] ?? ""), let user = values["user"] else {
-            throw OperationFailure("the request names no source")
-        }
-        self.init(address: address, user: user, password: values["password"] ?? "")
     }
 }

@@ -1,6 +1,7 @@
 import AdminAPI
 import BlockingClient
 import ClusterModel
+import ImportMachine
 
 /// The durable state of an import: rows of the replicated table `ddbnode.import`, from which any master continues.
 final class ImportRecord {
@@ -27,21 +28,34 @@ final class ImportRecord {
     /// The connection on which the record and the followed transactions are committed.
     let connection: BlockingConnection
     private var values: [String: String] = [:]
-    private let onChange: (ImportRecord) -> Void
+    private let onChange: (ImportMachine.Record) -> Void
 
-    init(_ cluster: TargetCluster, onChange: @escaping (ImportRecord) -> Void) throws(OperationFailure) {
+    init(_ cluster: TargetCluster, onChange: @escaping (ImportMachine.Record) -> Void) throws(OperationFailure) {
         (connection, self.onChange) = (try cluster.connect(.main), onChange)
         try cluster.awaitEarlierWorker(on: connection)
         do throws(OperationFailure) { values = try connection.textDictionary("SELECT name, value FROM ddbnode.import") } catch {
             guard error.number == Self.missingTableNumber else { throw error }
         }
-        onChange(self)
+        onChange(state)
     }
 
     /// A missing value is empty.
     subscript(key: Key) -> String { values[key.rawValue] ?? "" }
 
     var phase: ImportPhase { ImportPhase(rawValue: self[.phase]) ?? .none }
+
+    private var state: ImportMachine.Record {
+        var state: ImportMachine.Record = ImportMachine.Record(phase: phase)
+        state.source = self[.address].isEmpty ? nil : "\(self[.user])@\(self[.address])"
+        state.position = self[.position].isEmpty ? nil : self[.position]
+        state.cutoverMs = Int(self[.cutoverMs])
+        state.lastError = self[.error].isEmpty ? nil : self[.error]
+        state.isReverse = !self[.reverse].isEmpty
+        state.hasSourceWrites = !self[.sourceWrites].isEmpty
+        state.mustRestoreSource = !self[.restore].isEmpty
+        state.notes = list(.notes)
+        return state
+    }
 
     func list(_ key: Key) -> [String] { CommandMessage.decode(self[key])?.first ?? [] }
     static func encode(_ list: [String]) -> String { CommandMessage.encode([list]) }
@@ -52,11 +66,11 @@ final class ImportRecord {
         return Self.encode(all.count > Self.notesMax ? all.prefix(Self.notesMax) + ["Further notes were omitted."] : all)
     }
 
-    func source(_ cluster: TargetCluster) throws(OperationFailure) -> SourceServer {
-        guard let address = NodeAddress(self[.address]), let password = SourceServer.password(sealed: self[.password], key: cluster.key) else {
+    func source(_ cluster: TargetCluster) throws(OperationFailure) -> ImportSource {
+        guard let address = NodeAddress(self[.address]), let password = ImportSource.password(sealed: self[.password], key: cluster.key) else {
             throw OperationFailure("the source's password was stored under another cluster secret; run ddbnode import start again to renew it")
         }
-        return SourceServer(address: address, user: self[.user], password: password)
+        return ImportSource(address: address, user: self[.user], password: password)
     }
 
     /// Replaces the record of any earlier import.
@@ -74,6 +88,6 @@ final class ImportRecord {
         let rows = changes.map { "('\($0.rawValue)', \(Quoting.stringLiteral($1)))" }.joined(separator: ", ")
         try connection.run("INSERT INTO ddbnode.import VALUES \(rows) ON DUPLICATE KEY UPDATE value = VALUES(value)", "COMMIT")
         for (key, value) in changes { values[key.rawValue] = value }
-        onChange(self)
+        onChange(state)
     }
 }

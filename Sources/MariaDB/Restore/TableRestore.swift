@@ -1,3 +1,4 @@
+package import AdminAPI
 package import BlockingClient
 import ClusterModel
 
@@ -6,22 +7,20 @@ package struct TableRestore: Sendable {
     /// Other engines keep their rows in memory, in other tables or on other servers.
     private static let storingEngines: Set<String> = ["InnoDB", "MyISAM", "Aria", "ARCHIVE", "CSV"]
 
-    private let original: [String], copy: [String]
+    private let original: QualifiedName
+    private let copy: QualifiedName
 
-    /// Each name is a database and a table.
-    package init(table: [String], as name: [String]) { (original, copy) = (table, name) }
-
-    private static func quoted(_ name: [String]) -> String { name.map(Quoting.identifier).joined(separator: ".") }
+    package init(table: QualifiedName, as name: QualifiedName) { (original, copy) = (table, name) }
 
     package func check(on live: BlockingConnection) throws(OperationFailure) {
         // The job may have waited through a switchover. A later one ends the connection.
         guard try live.textValue("SELECT @@GLOBAL.read_only") == "0" else { throw OperationFailure("this node is no longer master; run it again") }
-        guard original.count == 2, copy.count == 2, !Table.systemDatabases.contains(copy[0]), copy[1].count <= 64 else {
+        guard !copy.database.isEmpty, !Table.systemDatabases.contains(copy.database), (1...64).contains(copy.table.count) else {
             throw OperationFailure("the new name must be database.table, outside the system databases, with at most 64 characters")
         }
-        let names = copy.map { Quoting.stringLiteral($0) }
+        let names = [copy.database, copy.table].map { Quoting.stringLiteral($0) }
         guard try live.rows("SELECT 1 FROM information_schema.TABLES WHERE TABLE_SCHEMA = \(names[0]) AND TABLE_NAME = \(names[1])").isEmpty else {
-            throw OperationFailure("\(Self.quoted(copy)) exists, and is never overwritten; choose another name with --as")
+            throw OperationFailure("\(copy.quoted) exists, and is never overwritten; choose another name with --as")
         }
     }
 
@@ -40,18 +39,19 @@ package struct TableRestore: Sendable {
         throws(OperationFailure) -> Int
     {
         let scratch = try restored.connect()
-        let name = try scratch.textValue("SELECT @@lower_case_table_names") == "0" ? original : original.map { $0.lowercased() }
+        let keepsCase: Bool = try scratch.textValue("SELECT @@lower_case_table_names") == "0"
+        let name: [String] = [original.database, original.table].map { keepsCase ? $0 : $0.lowercased() }
         guard var table = try Table.all(on: scratch).first(where: { [$0.database, $0.name] == name }) else {
-            throw OperationFailure("\(Self.quoted(original)) did not exist at \(restored.position), or was a view or a sequence")
+            throw OperationFailure("\(original.quoted) did not exist at \(restored.position), or was a view or a sequence")
         }
         // The copy computes these columns again, so they are not compared.
         table.zonedColumns = []
         guard Self.storingEngines.contains(table.engine) else {
-            throw OperationFailure("a backup does not have the rows of \(Self.quoted(original)), whose engine is \(table.engine)")
+            throw OperationFailure("a backup does not have the rows of \(original.quoted), whose engine is \(table.engine)")
         }
-        let partial = Self.quoted([copy[0], "ddbnode_partial_restore"])
+        let partial = QualifiedName(database: copy.database, table: "ddbnode_partial_restore").quoted
         let created: DDLText = DDLText(try scratch.rows("SHOW CREATE TABLE \(table.quotedName)").first, column: 1)
-        try live.run("CREATE DATABASE IF NOT EXISTS \(Quoting.identifier(copy[0]))", "DROP TABLE IF EXISTS \(partial)")
+        try live.run("CREATE DATABASE IF NOT EXISTS \(Quoting.identifier(copy.database))", "DROP TABLE IF EXISTS \(partial)")
         try live.run(bytes: Self.definition(created, named: partial))
         do throws(OperationFailure) {
             let loader = try RowLoader([live])
@@ -65,7 +65,7 @@ package struct TableRestore: Sendable {
             guard try live.textRows(table.checksumSQL(ofCopy: partial)) == sums else {
                 throw OperationFailure("the copy differs from the restored table")
             }
-            try live.run("RENAME TABLE \(partial) TO \(Self.quoted(copy))")
+            try live.run("RENAME TABLE \(partial) TO \(copy.quoted)")
             return sums.first.flatMap { Int($0[0]) } ?? 0
         } catch {
             try? live.run("DROP TABLE IF EXISTS \(partial)")

@@ -1,6 +1,7 @@
 import AdminAPI
 import Authentication
 import Backup
+import BackupMachine
 import ClusterModel
 import Consensus
 import ConsistencyCheck
@@ -231,7 +232,7 @@ extension Node: MasterDelegate {
 }
 
 extension Node: BackupDelegate {
-    var backupDuty: BackupService.Duty {
+    var backupDuty: BackupConditions.Duty {
         switch database.settingsDuty {
         case .none: .none
         case .slave: .slave

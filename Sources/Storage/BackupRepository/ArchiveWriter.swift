@@ -1,6 +1,6 @@
 import BinlogFormat
 package import BlockingClient
-import ClusterModel
+package import ClusterModel
 import Digests
 
 /// Cuts committed transactions into segments, and stores them. A segment is a binlog file. After an error, the writer must be replaced.

@@ -1,33 +1,6 @@
 package import BlockingClient
 package import ClusterModel
 
-/// The moment to which data is restored.
-package enum RestoreTarget: Equatable, Sendable {
-    case latest
-    /// All transactions up to and including this second.
-    case time(Moment)
-    case through(GTID), before(GTID)
-
-    package var message: String {
-        switch self {
-        case .latest: "latest"
-        case .time(let moment): moment.text
-        case .through(let gtid): "through \(gtid)"
-        case .before(let gtid): "before \(gtid)"
-        }
-    }
-
-    package init?(message: String) {
-        let gtid = message.split(separator: " ").last.flatMap { GTID($0) }
-        guard let target = gtid.map({ message.hasPrefix("before") ? Self.before($0) : .through($0) }) ?? Moment(message).map(Self.time) else {
-            guard message == "latest" else { return nil }
-            self = .latest
-            return
-        }
-        self = target
-    }
-}
-
 /// The history and the base backup from which a target is reached.
 package struct RestorePlan: Sendable {
     package let history: History

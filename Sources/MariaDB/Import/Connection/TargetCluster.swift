@@ -1,3 +1,4 @@
+import AdminAPI
 import BlockingClient
 import ClusterModel
 import Digests
@@ -21,25 +22,12 @@ struct TargetCluster: Sendable {
     static let loaderCount: Int = 4
     static let accountsUser: String = "import_accounts"
 
-    let dataDirectory: String
-    /// The secret from which the key for the source's password is derived.
-    let key: [UInt8]
-    /// The address at which the source can replicate from the cluster.
-    let mysqlAddress: NodeAddress?
-    let hasAccounts: Bool
-    let offersTLS: Bool
-    private let socket: String
-    private let user: String
-    private let password: String
+    let settings: ImportWorkerSettings
 
-    init(_ values: [String: String]) {
-        (socket, user, password) = (values["socket"] ?? "", values["user"] ?? "", values["password"] ?? "")
-        (dataDirectory, key, mysqlAddress) = (values["data"] ?? "", Array((values["key"] ?? "").utf8), NodeAddress(values["mysql"] ?? ""))
-        (hasAccounts, offersTLS) = (values["accounts"] == "true", values["tls"] == "true")
-    }
+    var key: [UInt8] { Array(settings.key.utf8) }
 
     /// - Parameter slot: nil for a connection that only reads.
-    func connect(_ slot: Slot?) throws(OperationFailure) -> BlockingConnection { try connect(slot, user: user, password: password) }
+    func connect(_ slot: Slot?) throws(OperationFailure) -> BlockingConnection { try connect(slot, user: settings.user, password: settings.password) }
 
     /// Only a role's administrator can grant it, and the node's own accounts must not change. Account statements therefore run under an account
     /// of the import, which creates every role.
@@ -57,7 +45,7 @@ struct TargetCluster: Sendable {
     }
 
     private func connect(_ slot: Slot?, user: String, password: String) throws(OperationFailure) -> BlockingConnection {
-        let connection = try BlockingConnection.forLoading(socket: socket, name: "the cluster's database", user: user, password: password)
+        let connection = try BlockingConnection.forLoading(socket: settings.socket, name: "the cluster's database", user: user, password: password)
         if let slot { try Self.lock(slot.number, on: connection) }
         return connection
     }

@@ -2,25 +2,26 @@ import AdminAPI
 import BlockingClient
 import CSystem
 import ClusterModel
+import ImportMachine
 import LocalDatabase
 
 /// Copies the source as of one binlog position. After any interruption, it starts again on a cluster that `ImportedObjects` has emptied.
 final class InitialCopy {
-    private let server: SourceServer
+    private let server: ImportSource
     private let cluster: TargetCluster
     private let record: ImportRecord
-    private let status: ImportStatus
+    private let progress: ImportProgress
     private let source: BlockingConnection
     private let target: BlockingConnection
     private var notes: [String] = []
 
-    init(_ cluster: TargetCluster, _ record: ImportRecord, _ status: ImportStatus) throws(OperationFailure) {
-        (self.cluster, self.record, self.status, server) = (cluster, record, status, try record.source(cluster))
+    init(_ cluster: TargetCluster, _ record: ImportRecord, _ progress: ImportProgress) throws(OperationFailure) {
+        (self.cluster, self.record, self.progress, server) = (cluster, record, progress, try record.source(cluster))
         (source, target) = (try server.connect(), try cluster.connect(.definitions))
     }
 
     func run() throws(OperationFailure) {
-        status["step"] = "creating the schema"
+        progress.describe("creating the schema")
         let (definitions, accounts, tables) = (try Definition.all(on: source), try Account.all(on: source), try Table.all(on: source))
         try create([.database, .sequence, .table], definitions)
         let zones = try Table.timeZoneTables(on: source)
@@ -34,7 +35,7 @@ final class InitialCopy {
         try copySequences(definitions)
         if hasZones { for table in zones { try target.run("TRUNCATE TABLE \(table.quotedName)") } }
         try copyRows(of: tables + (hasZones ? zones : []), snapshot)
-        status["step"] = "creating routines, views, triggers, events and accounts"
+        progress.describe("creating routines, views, triggers, events and accounts")
         try create([.package, .packageBody, .function, .procedure], definitions)
         try createViews(definitions.filter { $0.kind == .view })
         try create([.trigger, .event], definitions)
@@ -52,7 +53,7 @@ final class InitialCopy {
 
     private func create(_ kinds: [Definition.Kind], _ definitions: [Definition]) throws(OperationFailure) {
         for definition in definitions where kinds.contains(definition.kind) {
-            try status.checkInterruption()
+            try progress.checkInterruption()
             do throws(OperationFailure) { try definition.create(on: target) } catch {
                 throw error.isTransient ? error : OperationFailure("the \(definition.label) cannot be created: \(error); change it on the source")
             }
@@ -88,16 +89,14 @@ final class InitialCopy {
         let connections = try (0..<count).map { index throws(OperationFailure) in try cluster.connect(.loader(index)) }
         let (loader, start, total) = (try RowLoader(connections), ContinuousClock.now, tables.reduce(0) { $0 + $1.bytes })
         var finishedBytes = 0
-        status["total_bytes"] = "\(total)"
+        progress.send { $0.copyBegan(totalBytes: total) }
         func copy(_ table: Table) throws(OperationFailure) {
-            status["step"] = "copying \(table.quotedName)"
-            try status.checkInterruption()
+            progress.describe("copying \(table.quotedName)")
+            try progress.checkInterruption()
             try loader.copy(table, from: snapshot.connection(for: table), into: table.quotedName) { rowCount throws(OperationFailure) in
-                try status.checkInterruption()
+                try progress.checkInterruption()
                 let bytes = finishedBytes + Int(Double(table.bytes) * min(1, Double(rowCount) / Double(max(1, table.rowCount))))
-                let seconds = start.duration(to: .now) / .seconds(1)
-                (status["copied_bytes"], status["error"]) = ("\(bytes)", nil)
-                status["seconds_left"] = "\(Int(seconds * Double(total - bytes) / Double(max(1, bytes))))"
+                progress.send { $0.copyAdvanced(toBytes: bytes, elapsedSeconds: start.duration(to: .now) / .seconds(1)) }
             }
             try snapshot.releaseTables()
             finishedBytes += table.bytes

@@ -1,3 +1,4 @@
+import AdminAPI
 import BlockingClient
 import Dispatch
 import Synchronization
@@ -13,9 +14,9 @@ struct Comparison {
         let result: Mutex<Result<[String], OperationFailure>?> = Mutex(nil)
     }
 
-    let server: SourceServer
+    let server: ImportSource
     let cluster: TargetCluster
-    let status: ImportStatus
+    let progress: ImportProgress
     /// Nil if the source is not followed.
     let follower: BinlogFollower?
     /// The names in the import's notes, which include the objects that were left out.
@@ -41,8 +42,8 @@ struct Comparison {
         try report(missing.sorted().map { "only one side has the \($0)" })
 
         let outcome = Outcome()
-        DispatchQueue(label: "ddbnode.import-compare").async { [sums, status] in
-            let result = Result { () throws(OperationFailure) in try Self.differences(tables, snapshot, target, sums, status) }
+        DispatchQueue(label: "ddbnode.import-compare").async { [sums, progress] in
+            let result = Result { () throws(OperationFailure) in try Self.differences(tables, snapshot, target, sums, progress) }
             outcome.result.withLock { $0 = result }
         }
         while true {
@@ -52,14 +53,14 @@ struct Comparison {
     }
 
     private static func differences(
-        _ tables: [Table], _ snapshot: SourceSnapshot, _ target: BlockingConnection, _ sums: [String: [[String]]], _ status: ImportStatus
+        _ tables: [Table], _ snapshot: SourceSnapshot, _ target: BlockingConnection, _ sums: [String: [[String]]], _ progress: ImportProgress
     ) throws(OperationFailure) -> [String] {
         // The follower may be waiting for a metadata lock of this transaction.
         defer { try? target.run("ROLLBACK") }
         var found: [String] = []
         for (index, table) in tables.enumerated() {
-            try status.checkInterruption()
-            status["step"] = "comparing \(table.quotedName) (\(index + 1) of \(tables.count))"
+            try progress.checkInterruption()
+            progress.describe("comparing \(table.quotedName) (\(index + 1) of \(tables.count))")
             let theirs = if let sum = sums[table.quotedName] { sum } else { try snapshot.connection(for: table).textRows(table.checksumSQL()) }
             try snapshot.releaseTables()
             let ours = try target.textRows(table.checksumSQL())

@@ -15,7 +15,7 @@ struct Cutover {
 
     let cluster: TargetCluster
     let record: ImportRecord
-    let status: ImportStatus
+    let progress: ImportProgress
     let follower: BinlogFollower?
 
     func run(reverse: Bool) throws(OperationFailure) {
@@ -31,12 +31,12 @@ struct Cutover {
             }
         }
         let replication = reverse ? try ReverseReplication(cluster, source, record) : nil
-        let comparison = Comparison(server: server, cluster: cluster, status: status, follower: follower, notes: record.list(.notes))
+        let comparison = Comparison(server: server, cluster: cluster, progress: progress, follower: follower, notes: record.list(.notes))
         let comparisonStart = ContinuousClock.now
         if follower != nil { try comparison.run() }
         let comparesAgain = comparisonStart.duration(to: .now) < Self.quickComparison
 
-        status["step"] = "making the source read-only"
+        progress.describe("making the source read-only")
         let variables = try source.variables()
         let runsEvents = variables["event_scheduler"] == "ON"
         let restore = (replication?.undoSQL(variables) ?? []) + Self.undoSQL(variables)

@@ -1,3 +1,4 @@
+import AdminAPI
 import BlockingClient
 import ClusterModel
 import Digests
@@ -33,13 +34,13 @@ struct ReverseReplication {
             let names = filters.keys.sorted().joined(separator: ", ")
             throw OperationFailure("the source would skip some of the cluster's writes; clear its \(names), or leave out --reverse")
         }
-        guard let address = cluster.mysqlAddress else {
+        guard let address = cluster.settings.mysqlAddress else {
             throw OperationFailure("the source needs a MySQL port to follow; set mysql.listen on the master")
         }
         // CHANGE MASTER accepts at most 32 characters.
         guard let password = try? Digests.randomHex(12) else { throw OperationFailure("the system's random source is not readable") }
         (self.cluster, self.source, target, self.address) = (cluster, source, record.connection, address)
-        self.password = cluster.hasAccounts ? "DDb-0_" + password : ""
+        self.password = cluster.settings.hasAccounts ? "DDb-0_" + password : ""
     }
 
     private static func assignment(_ name: String, _ value: String) -> String {
@@ -52,7 +53,7 @@ struct ReverseReplication {
     }
 
     func createAccount() throws(OperationFailure) {
-        guard cluster.hasAccounts else { return }
+        guard cluster.settings.hasAccounts else { return }
         try target.run("CREATE OR REPLACE USER \(Self.user) IDENTIFIED BY '\(password)'", "GRANT REPLICATION SLAVE ON *.* TO \(Self.user)")
     }
 
@@ -63,7 +64,7 @@ struct ReverseReplication {
             Self.assignment("gtid_slave_pos", try target.textValue("SELECT @@GLOBAL.gtid_binlog_pos")),
             """
             CHANGE MASTER TO MASTER_HOST=\(Quoting.stringLiteral(address.host)), MASTER_PORT=\(address.port), MASTER_USER='\(Self.user)', \
-            MASTER_PASSWORD='\(password)', MASTER_USE_GTID=slave_pos, MASTER_CONNECT_RETRY=2, MASTER_SSL=\(cluster.offersTLS ? 1 : 0), \
+            MASTER_PASSWORD='\(password)', MASTER_USE_GTID=slave_pos, MASTER_CONNECT_RETRY=2, MASTER_SSL=\(cluster.settings.offersTLS ? 1 : 0), \
             MASTER_SSL_VERIFY_SERVER_CERT=0
             """, "START SLAVE")
         let deadline = ContinuousClock.now + .seconds(3)
@@ -76,7 +77,8 @@ struct ReverseReplication {
     /// Points a source that has lost its node at the current master.
     static func redirect(_ source: BlockingConnection, to cluster: TargetCluster) throws(OperationFailure) {
         // These are Master_Host, Master_Port and Slave_IO_Running.
-        guard let address = cluster.mysqlAddress, let row = try source.textRows("SHOW SLAVE STATUS").first, row.count > 10, row[10] == "Connecting",
+        guard let address = cluster.settings.mysqlAddress, let row = try source.textRows("SHOW SLAVE STATUS").first, row.count > 10,
+            row[10] == "Connecting",
             [row[1], row[3]] != [address.host, "\(address.port)"]
         else { return }
         try source.run(

@@ -1,3 +1,4 @@
+import AdminAPI
 import BlockingClient
 import ClusterModel
 import Glibc
@@ -5,8 +6,7 @@ import NodeConfig
 
 /// Lists everything that would hinder an import, each with its fix. It changes nothing.
 struct SourceCheck {
-    /// An obstacle prevents the import. A warning does not.
-    enum Severity: String { case obstacle, warning }
+    typealias Severity = ImportFinding.Severity
 
     /// These variables become cluster settings if the source's values differ.
     static let copiedVariables: [String] = [
@@ -21,17 +21,16 @@ struct SourceCheck {
     ]
     private static let listedMax: Int = 50
 
-    /// Each row has a severity, a name for programs, a message and a fix.
-    private(set) var findings: [[String]] = []
+    private(set) var findings: [ImportFinding] = []
 
     private let source: BlockingConnection
     private let target: BlockingConnection
     private let variables: [String: String]
     private let targetVariables: [String: String]
 
-    var hasObstacle: Bool { findings.contains { $0[0] == Severity.obstacle.rawValue } }
+    var hasObstacle: Bool { findings.contains { $0.severity == .obstacle } }
 
-    init(_ server: SourceServer, _ cluster: TargetCluster) throws(OperationFailure) {
+    init(_ server: ImportSource, _ cluster: TargetCluster) throws(OperationFailure) {
         (source, target) = (try server.connect(), try cluster.connect(nil))
         (variables, targetVariables) = (try source.variables(), try target.variables())
         let mayRead = try checkPrivileges()
@@ -45,10 +44,10 @@ struct SourceCheck {
     }
 
     private mutating func add(_ severity: Severity, _ check: String, _ message: String, _ fix: String) {
-        let earlier = findings.count { $0[1] == check }
-        if earlier < Self.listedMax { findings.append([severity.rawValue, check, message, fix]) }
+        let earlier = findings.count { $0.check == check }
+        if earlier < Self.listedMax { findings.append(ImportFinding(severity, check: check, message: message, fix: fix)) }
         if earlier == Self.listedMax {
-            findings.append([severity.rawValue, check, "More findings are of the same kind.", "Fix these, and check again."])
+            findings.append(ImportFinding(severity, check: check, message: "More findings are of the same kind.", fix: "Fix these, and check again."))
         }
     }
 
@@ -186,7 +185,9 @@ struct SourceCheck {
         // The master holds the tables and their binlog, and a slave the tables and its journal.
         var disk = statvfs()
         let neededMiB = tables.reduce(0) { $0 + $1.bytes } >> 19
-        if statvfs(cluster.dataDirectory, &disk) == 0, case let freeMiB = Int(clamping: disk.f_bavail * disk.f_frsize) >> 20, freeMiB < neededMiB {
+        if statvfs(cluster.settings.dataDirectory, &disk) == 0, case let freeMiB = Int(clamping: disk.f_bavail * disk.f_frsize) >> 20,
+            freeMiB < neededMiB
+        {
             add(
                 .obstacle, "disk-space", "The import needs about \(neededMiB) MiB on each node, and the master has \(freeMiB) MiB.",
                 "Enlarge the disks.")

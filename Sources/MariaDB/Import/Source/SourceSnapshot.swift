@@ -1,3 +1,4 @@
+import AdminAPI
 import BlockingClient
 
 /// A consistent view of the source at one binlog position.
@@ -9,7 +10,7 @@ final class SourceSnapshot: Sendable {
     private let transaction: BlockingConnection
     private let lockHolder: BlockingConnection
 
-    init(_ server: SourceServer, tables: [Table], timeoutSeconds: UInt32) throws(OperationFailure) {
+    init(_ server: ImportSource, tables: [Table], timeoutSeconds: UInt32) throws(OperationFailure) {
         (transaction, lockHolder) = (try server.connect(timeoutSeconds: timeoutSeconds), try server.connect(timeoutSeconds: timeoutSeconds))
         let locked = tables.filter { !$0.isTransactional }.map { $0.quotedName + " READ" }
         if !locked.isEmpty { try lockHolder.run("LOCK TABLES " + locked.joined(separator: ", ")) }

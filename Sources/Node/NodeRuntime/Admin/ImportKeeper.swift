@@ -21,11 +21,11 @@ import SystemIO
     private let mysqlAddress: @LoopActor () -> NodeAddress?
     private let changed: @LoopActor () -> Void
     private(set) var phase: ImportPhase = .none { didSet { if phase != oldValue { changed() } } }
-    private var error: String = ""
+    private var problem: String?
     private var worker: ImportProcess?
     /// This number tells a worker's messages from those of its predecessors.
     private var workerCount: Int = 0
-    private var requests: [Int: (timer: TimerID, columns: [String], done: AdminHandler.Done)] = [:]
+    private var requests: [Int: (timer: TimerID, done: AdminHandler.Done)] = [:]
     private var requestCount: Int = 0
     private var lastRequestMs: Int = 0
     private var readAtPosition: Position?
@@ -43,7 +43,7 @@ import SystemIO
         return ReplyError(.nodeOwned, "the cluster refuses writes, because an import is \(phase.rawValue); \(advice)")
     }
 
-    var healthProblem: String? { worker == nil || error.isEmpty || !phase.isActive ? nil : "The import has a problem: \(error)." }
+    var healthProblem: String? { worker == nil || !phase.isActive ? nil : problem.map { "The import has a problem: \($0)." } }
 
     /// Called once a second, and when this node begins to serve.
     func tick() {
@@ -66,58 +66,62 @@ import SystemIO
     func stopWorker() {
         guard let running = worker.take() else { return }
         running.stop()
-        (workerCount, readAtPosition, error) = (workerCount + 1, nil, "")
+        workerCount += 1
+        readAtPosition = nil
+        problem = nil
         for number in requests.keys { finish(number, .failure(ReplyError(.notReady, "the import's worker has stopped; see ddbnode import status"))) }
     }
 
     func perform(_ action: ImportAction, _ message: String, done: @escaping AdminHandler.Done) throws(ReplyError) {
         guard context.database.isPrivate else { throw ReplyError(.badRequest, "an import needs a master with a private database") }
         guard duty() == .master else { throw ReplyError(.notMaster, "only a master that accepts writes runs an import") }
+        guard let request = ImportRequest(action, message: message) else { throw ReplyError(.badRequest, "the request names no source") }
         if worker == nil { try startWorker() }
         (requestCount, lastRequestMs) = (requestCount + 1, EventLoop.nowMs())
         let number = requestCount
-        guard requests.count < Self.requestsMax, worker?.send("\(number) \(action.rawValue) \(message)") == true else {
+        guard requests.count < Self.requestsMax, worker?.send(ImportWorkerRequest(number: number, request)) == true else {
             throw ReplyError(.notReady, "the import's worker is busy; try again")
         }
         let timer = context.loop.after(milliseconds: Self.requestTimeoutMs) { [self] in
             finish(number, .failure(ReplyError(.notReady, "the source did not answer in \(Self.requestTimeoutMs / 1000) s")))
         }
-        requests[number] = (timer, action == .check || action == .start ? ["severity", "check", "message", "fix"] : ["name", "value"], done)
+        requests[number] = (timer, done)
     }
 
-    private func finish(_ number: Int, _ result: Result<[[String]], ReplyError>) {
+    private func finish(_ number: Int, _ result: Result<AdminResult, ReplyError>) {
         guard let request = requests.removeValue(forKey: number) else { return }
         context.loop.cancel(request.timer)
-        request.done(result.map { .table(AdminTable(request.columns, $0.filter { $0.count == request.columns.count })) })
+        request.done(result)
     }
 
     private func startWorker() throws(ReplyError) {
         guard let target = context.database.administratorTarget, case .socket(let socket) = target.endpoint else { throw .starting }
         let settings = context.settings
-        let configuration = [
-            ["socket", socket], ["user", target.account.user], ["password", target.account.password], ["data", context.directory.path],
-            ["key", Digests.hex(Digests.hmacSHA256(key: settings.cluster.secret?.bytes ?? [0], Array("ddbnode import".utf8)))],
-            ["mysql", mysqlAddress()?.description ?? ""], ["accounts", "\(settings.authentication == .accounts)"],
-            ["tls", "\(settings.tls.clientEncryption != .off)"],
-        ]
+        var description: ImportWorkerSettings = ImportWorkerSettings()
+        description.socket = socket
+        description.user = target.account.user
+        description.password = target.account.password
+        description.dataDirectory = context.directory.path
+        description.key = Digests.hex(Digests.hmacSHA256(key: settings.cluster.secret?.bytes ?? [0], Array("ddbnode import".utf8)))
+        description.mysqlAddress = mysqlAddress()
+        description.hasAccounts = settings.authentication == .accounts
+        description.offersTLS = settings.tls.clientEncryption != .off
         do throws(SystemError) {
-            worker = try ImportProcess(configuration: configuration) { [self, workerCount] in if workerCount == self.workerCount { received($0) } }
+            worker = try ImportProcess(description) { [self, workerCount] in if workerCount == self.workerCount { received($0) } }
         } catch {
             throw ReplyError(.notReady, "the import's worker cannot start: \(error)")
         }
     }
 
-    private func received(_ words: [String]?) {
-        guard let words else { return stopWorker() }
-        guard words.count >= 2, let number = Int(words[0]), let rows = CommandMessage.decode(words.count > 2 ? words[2] : "") else { return }
-        switch words[1] {
-        case "ok": finish(number, .success(rows))
-        case "error": finish(number, .failure(ReplyError(.badRequest, rows.first?.first ?? "")))
-        default:
-            guard let state = rows.first, state.count == 2, let reported = ImportPhase(rawValue: state[0]) else { return }
+    private func received(_ message: ImportWorkerMessage?) {
+        switch message {
+        case nil: stopWorker()
+        case .answered(let number, let answer): finish(number, answer.result)
+        case .changed(let reported, let reportedProblem):
             if reported != phase { context.log.logAndAudit("the import has a new phase", ["phase": reported.rawValue]) }
-            if !state[1].isEmpty { context.log.warning("the import has a problem", ["why": state[1]]) }
-            (phase, error) = (reported, state[1])
+            if let reportedProblem { context.log.warning("the import has a problem", ["why": reportedProblem]) }
+            phase = reported
+            problem = reportedProblem
         }
     }
 }

@@ -1,15 +1,10 @@
+import AdminAPI
 import BlockingClient
 import COpenSSL
 import ClusterModel
 import Digests
 
-/// The server from which data is imported, with its credentials.
-struct SourceServer: Sendable {
-
-    let address: NodeAddress
-    let user: String
-    let password: String
-
+extension ImportSource {
     /// Uses TLS if the server offers it.
     func connect(timeoutSeconds: UInt32 = 60) throws(OperationFailure) -> BlockingConnection {
         func open(usesTLS: Bool) throws(OperationFailure) -> BlockingConnection {

@@ -1,8 +1,3 @@
-/// A request about the import of a running server.
-package enum ImportAction: String, Sendable {
-    case check, start, status, cutover, abort, revert, finish
-}
-
 /// The stage of an import. The names are stored in `ddbnode.import`.
 package enum ImportPhase: String, Sendable {
     case none, copying, following

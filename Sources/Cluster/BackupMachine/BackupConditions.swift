@@ -1,0 +1,56 @@
+package import ClusterModel
+
+/// The time and the node's condition, which come with every event of a `BackupMachine`.
+package struct BackupConditions: Sendable {
+    package enum Duty: Sendable {
+        /// The node's database does not serve.
+        case none
+        case slave
+        /// A master that must not write now.
+        case pausedMaster
+        case master
+    }
+
+    package let duty: Duty
+    let epoch: Epoch
+    let nowMs: Int
+    package let now: Moment
+    package let intervals: BackupIntervals
+    /// Whether an operator's job is running, which may read any object.
+    let hasRunningJob: Bool
+
+    /// - Parameter nowMs: the time of a monotonic clock.
+    package init(duty: Duty, epoch: Epoch, nowMs: Int, now: Moment, intervals: BackupIntervals, hasRunningJob: Bool) {
+        self.duty = duty
+        self.epoch = epoch
+        self.nowMs = nowMs
+        self.now = now
+        self.intervals = intervals
+        self.hasRunningJob = hasRunningJob
+    }
+
+    package var isMaster: Bool { duty == .master || duty == .pausedMaster }
+    var masterEpoch: Epoch? { isMaster ? epoch : nil }
+}
+
+/// The archive has everything up to this position, which was the cluster's last at this time.
+package struct ArchiveEnd: Equatable, Sendable {
+    package let position: Position
+    package let time: Moment
+
+    package init(position: Position, time: Moment) {
+        self.position = position
+        self.time = time
+    }
+}
+
+/// The times of a history's base backups, in ascending order, and of its last drill.
+package struct HistoryContents: Equatable, Sendable {
+    let baseTimes: [Moment]
+    let lastDrill: Moment?
+
+    package init(baseTimes: [Moment], lastDrill: Moment?) {
+        self.baseTimes = baseTimes
+        self.lastDrill = lastDrill
+    }
+}

@@ -1,0 +1,264 @@
+package import ClusterModel
+
+/// Decides when a node archives, takes a base backup, applies the retention and runs a drill, and judges the result.
+///
+///     observing ─► opening ◄────► archiving
+///         └─► leavingHistory ─┘
+///
+/// Any change of master returns the machine to `observing`, `leavingHistory` or `opening`. It sends one request to the
+/// repository at a time, and ignores an answer that arrives after such a change.
+package struct BackupMachine: Sendable {
+    package enum State: Equatable, Sendable {
+        /// The node is not master. `stalledAt` is the end of an archive that no longer advances.
+        case observing(stalledAt: Moment?)
+        /// The node was promoted by force. Excluded nodes may still archive other transactions under the same numbers.
+        case leavingHistory
+        case opening
+        case archiving(history: String, isTakingBase: Bool)
+    }
+
+    package enum Request: Equatable, Sendable {
+        /// Find the end of the archive. The first attempt tolerates a failure, because the master may be initializing.
+        case readEnd(toleratesFailure: Bool)
+        /// Read the ID of the cluster's history from the database.
+        case readHistoryID
+        /// Open the cluster's history, or begin one. `replacing` names one that cannot be continued.
+        case open(replacing: String?)
+        /// Check that the history is still stored, and apply the retention if that is allowed.
+        case review(mayExpire: Bool)
+    }
+
+    package enum Answer: Equatable, Sendable {
+        /// The value is nil if no master has begun a history.
+        case end(ArchiveEnd?)
+        case historyID(String?)
+        /// `isInLog` says whether the cluster has every archived transaction.
+        case opened(history: String, ArchiveEnd, HistoryContents, isInLog: Bool)
+        /// The contents are nil if the repository no longer has the history.
+        case reviewed(history: String, HistoryContents?)
+        case failed(String)
+    }
+
+    package enum Action: Equatable, Sendable {
+        /// Call `repositoryAnswered` with the result.
+        case send(Request)
+        /// Archive into the history that was just opened, and forget a forced promotion.
+        case startArchiver
+        /// Stop the archiver and any base backup.
+        case stopArchiver
+        /// Call `baseEnded` with the result.
+        case takeBase
+        /// Call `drillEnded` with the result.
+        case drill
+        case reportFailure(String)
+        case reportBrokenChain(String)
+    }
+
+    private enum RequestState {
+        case none, inFlight
+        /// The role has changed since the request was sent, so its answer does not count.
+        case outdated
+    }
+
+    package static let interruptedBaseReason: String =
+        "the base backup was interrupted by a change of master or of the repository's state"
+    private static let retryMs: Int = 2000
+    private static let reviewIntervalMs: Int = 30_000
+    private static let staleSeconds: Int = 30
+
+    package private(set) var state: State = .observing(stalledAt: nil)
+    package private(set) var schedule: BackupSchedule = BackupSchedule()
+    /// The end of the archive, as far as this node knows. The node keeps its log from there on.
+    package private(set) var end: ArchiveEnd?
+    /// The reason why the repository could not be used last time.
+    package private(set) var error: String?
+    /// The history that cannot be continued, until the next base backup.
+    private var broken: (history: String, reason: String)?
+    /// The epoch in which this node was master at the last tick. It can lose and regain the role between two ticks.
+    private var masterEpoch: Epoch?
+    private var request: RequestState = .none
+    private var nextRequestMs: Int = 0
+    /// A drill outlasts a change of master.
+    private var isDrilling: Bool = false
+    /// The last time at which this node was archiving, or had no reason to.
+    private var lastArchiving: Moment
+
+    package init(now: Moment) { lastArchiving = now }
+
+    package var history: String? { if case .archiving(let history, _) = state { history } else { nil } }
+    package var isTakingBase: Bool { if case .archiving(_, let isTakingBase) = state { isTakingBase } else { false } }
+
+    // MARK: Events
+
+    /// Call this once a second.
+    ///
+    /// - Parameter wasPromotedByForce: whether a forced promotion has not been followed by a new history yet.
+    package mutating func ticked(_ conditions: BackupConditions, wasPromotedByForce: Bool) -> [Action] {
+        var actions: [Action] = []
+        if conditions.masterEpoch != masterEpoch {
+            actions = stopArchiving(conditions)
+            masterEpoch = conditions.masterEpoch
+            if request == .inFlight { request = .outdated }
+            state = !conditions.isMaster ? .observing(stalledAt: nil) : wasPromotedByForce ? .leavingHistory : .opening
+            schedule = BackupSchedule()
+            nextRequestMs = 0
+            error = nil
+            broken = nil
+        }
+        if history != nil || !conditions.isMaster { lastArchiving = conditions.now }
+        if request == .none, conditions.nowMs >= nextRequestMs, let due = dueRequest(conditions) {
+            request = .inFlight
+            actions.append(.send(due))
+        }
+        guard history != nil, conditions.duty == .master else { return actions }
+        if schedule.isBaseDue(conditions.intervals, at: conditions.now) { actions += baseRequested() }
+        if !isDrilling, schedule.isDrillDue(conditions.intervals, at: conditions.now) {
+            isDrilling = true
+            actions.append(.drill)
+        }
+        return actions
+    }
+
+    package mutating func repositoryAnswered(_ answer: Answer, _ conditions: BackupConditions) -> [Action] {
+        defer { request = .none }
+        guard request == .inFlight, masterEpoch == conditions.masterEpoch else { return [] }
+        if case .failed(let reason) = answer { return fail(reason, conditions) }
+        error = nil
+        nextRequestMs = conditions.nowMs + Self.reviewIntervalMs
+        switch answer {
+        case .failed: return []
+        case .end(let found):
+            observe(found, conditions)
+            return []
+        case .historyID(let history):
+            state = .opening
+            nextRequestMs = 0
+            return history.map { breakChain($0, "this node was promoted by force") } ?? []
+        case .opened(let history, _, _, isInLog: false):
+            return breakChain(history, "the cluster has lost transactions that are archived")
+        case .opened(let history, let found, let contents, isInLog: true):
+            state = .archiving(history: history, isTakingBase: false)
+            end = found
+            schedule.firstBase = contents.baseTimes.first
+            schedule.lastBase = contents.baseTimes.last
+            schedule.lastDrill = contents.lastDrill
+            return [.startArchiver]
+        case .reviewed(let reviewed, let contents):
+            guard reviewed == history else { return [] }
+            guard let contents else {
+                return stopArchiving(conditions) + breakChain(reviewed, "the repository no longer has this history")
+            }
+            adopt(contents)
+            return []
+        }
+    }
+
+    package mutating func archiveAdvanced(to end: ArchiveEnd) { if history != nil { self.end = end } }
+
+    package mutating func archiverFailed(_ reason: String, _ conditions: BackupConditions) -> [Action] {
+        history == nil ? [] : stopArchiving(conditions) + fail(reason, conditions)
+    }
+
+    /// The node's log no longer reaches back to the archive's end.
+    package mutating func archiverFoundGap(_ conditions: BackupConditions) -> [Action] {
+        guard let history else { return [] }
+        return stopArchiving(conditions) + breakChain(history, "the log was purged before it was archived")
+    }
+
+    package mutating func baseRequested() -> [Action] {
+        guard case .archiving(let history, isTakingBase: false) = state else { return [] }
+        state = .archiving(history: history, isTakingBase: true)
+        return [.takeBase]
+    }
+
+    package mutating func baseEnded(error: String?, _ conditions: BackupConditions) {
+        guard case .archiving(let history, isTakingBase: true) = state else { return }
+        state = .archiving(history: history, isTakingBase: false)
+        schedule.baseEnded(error: error, at: conditions.now)
+        guard error == nil else { return }
+        broken = nil
+        nextRequestMs = 0
+    }
+
+    package mutating func drillEnded(error: String?, _ conditions: BackupConditions) {
+        isDrilling = false
+        schedule.drillEnded(error: error, at: conditions.now)
+    }
+
+    // MARK: Decisions
+
+    private func dueRequest(_ conditions: BackupConditions) -> Request? {
+        switch state {
+        case .observing: conditions.duty == .slave ? .readEnd(toleratesFailure: nextRequestMs == 0) : nil
+        case .leavingHistory: conditions.duty == .master ? .readHistoryID : nil
+        case .opening: conditions.duty == .master ? .open(replacing: broken?.history) : nil
+        // A running restore may be reading the oldest objects, and a running base backup has no manifest yet.
+        case .archiving(_, let isTakingBase): .review(mayExpire: !isDrilling && !conditions.hasRunningJob && !isTakingBase)
+        }
+    }
+
+    /// A master without backup settings cannot report a stalled archive itself, so its slaves do.
+    private mutating func observe(_ found: ArchiveEnd?, _ conditions: BackupConditions) {
+        end = found ?? end
+        let isStalled: Bool = found.map { conditions.now.seconds - $0.time.seconds > 2 * Self.staleSeconds } ?? false
+        state = .observing(stalledAt: isStalled ? found?.time : nil)
+        if found == nil || isStalled { nextRequestMs = conditions.nowMs + Self.retryMs }
+    }
+
+    /// Notices drills and deletions by others.
+    private mutating func adopt(_ contents: HistoryContents) {
+        if let drill = contents.lastDrill, schedule.lastDrill.map({ $0 < drill }) ?? true {
+            schedule.drillEnded(error: nil, at: drill)
+        }
+        // The listing may be older than a base backup that has ended since.
+        let isCurrent: Bool = contents.baseTimes.last.map { $0.seconds + 1 >= schedule.lastBase?.seconds ?? 0 } ?? true
+        if !isTakingBase, isCurrent { schedule.lastBase = contents.baseTimes.last }
+        schedule.firstBase = contents.baseTimes.first
+    }
+
+    private mutating func stopArchiving(_ conditions: BackupConditions) -> [Action] {
+        guard history != nil else { return [] }
+        baseEnded(error: Self.interruptedBaseReason, conditions)
+        state = .opening
+        return [.stopArchiver]
+    }
+
+    private mutating func fail(_ reason: String, _ conditions: BackupConditions) -> [Action] {
+        defer { error = reason }
+        nextRequestMs = conditions.nowMs + Self.retryMs
+        return reason == error ? [] : [.reportFailure(reason)]
+    }
+
+    private mutating func breakChain(_ history: String, _ reason: String) -> [Action] {
+        broken = (history, reason)
+        schedule = BackupSchedule()
+        nextRequestMs = 0
+        return [.reportBrokenChain(reason)]
+    }
+
+    // MARK: Reports
+
+    package var isChainBroken: Bool { broken != nil }
+    package var lastRestorable: Moment? { schedule.lastBase.map { max($0, end?.time ?? $0) } }
+
+    package func healthProblem(_ conditions: BackupConditions) -> String? {
+        if let error { return "Backups do not work: \(error)." }
+        if case .observing(let stalledAt?) = state {
+            return "The archive is complete only up to \(stalledAt.text); check that the master has the same backup settings."
+        }
+        guard conditions.isMaster else { return nil }
+        if let broken { return "The backup chain is broken, because \(broken.reason); a new base backup will continue it." }
+        if let reason = schedule.baseError { return "The last base backup has failed: \(reason)." }
+        if let reason = schedule.drillError { return "The last restore drill has failed: \(reason)." }
+        let time: Moment = history == nil ? lastArchiving : end?.time ?? lastArchiving
+        guard conditions.now.seconds - time.seconds > Self.staleSeconds else { return nil }
+        guard history != nil else { return "Nothing is archived, because the repository does not answer." }
+        return "The archive is complete only up to \(time.text)."
+    }
+
+    package var summary: String {
+        guard let first = schedule.firstBase, let last = lastRestorable else { return "There is no base backup yet." }
+        return "Backups can restore \(first.text) to \(last.text). "
+            + (schedule.lastDrill.map { "The last drill was at \($0.text)." } ?? "No drill has run yet.")
+    }
+}

@@ -1,0 +1,78 @@
+import AdminAPI
+import ClusterModel
+import Testing
+
+/// The hexadecimal texts are in the encoding of release 0.2.0, whose nodes and subcommands may be in the same cluster.
+struct MessageTests {
+    private let source = ImportSource(address: NodeAddress(host: "h", port: 1), user: "u", password: "a b/,ä")
+    private let moment = Moment(seconds: 86_400)
+
+    @Test func `the encoding keeps any text`() {
+        let rows = [["a b/,", ""], ["\n😀"]]
+        #expect(CommandMessage.decode(CommandMessage.encode(rows)) == rows)
+        #expect(CommandMessage.decode("6x") == nil)
+    }
+
+    @Test func `import requests keep their released encoding`() {
+        let login = "61646472657373,683a31/75736572,75/70617373776f7264,6120622f2cc3a4"
+        let requests: [(ImportRequest, String)] = [
+            (.check(source), login), (.start(source), login), (.status, ""), (.abort, ""), (.revert, ""),
+            (.cutover(reverse: true), "72657665727365,74727565"), (.finish(force: false), "666f726365,66616c7365"),
+        ]
+        for (request, message) in requests {
+            #expect(ImportRequest(request.action, message: message) == request)
+            #expect(request.command.relayableLine == ".import \(request.action.rawValue) \(message)")
+            let numbered = ImportWorkerRequest(number: 7, request)
+            #expect(ImportWorkerRequest(line: numbered.line) == numbered)
+        }
+        #expect(ImportRequest(.start, message: "") == nil)
+    }
+
+    @Test func `an import's report keeps its released fields`() {
+        let rows = [
+            ["copied_bytes", "1"], ["cutover_ms", "2"], ["error", "e"], ["error_is_transient", "false"], ["lag_ms", "3"],
+            ["last_error", "l"], ["phase", "cut-over"], ["position", "b.000001:4"], ["reverse", "true"], ["seconds_left", "4"],
+            ["source", "u@h:1"], ["source_writes", "true"], ["step", "s"], ["total_bytes", "5"], ["request", "revert"],
+            ["note", "one"], ["note", "two"],
+        ]
+        let report = ImportReport(rows: rows + [["of_a_later_release", "x"]])
+        #expect(report.rows == rows)
+        let messages: [ImportWorkerMessage] = [
+            .answered(number: 1, .report(report)), .answered(number: 2, .refused("no\n")), .answered(number: 3, .findings([])),
+            .answered(number: 4, .findings([ImportFinding(.obstacle, check: "c", message: "m", fix: "")])),
+            .changed(.copying, problem: nil), .changed(.following, problem: "p"),
+        ]
+        for message in messages { #expect(ImportWorkerMessage(line: message.line) == message) }
+    }
+
+    @Test func `backup requests keep their released encoding`() {
+        func restore(_ target: RestoreTarget) -> BackupRequest {
+            let (table, copy) = (QualifiedName(database: "d", table: "t"), QualifiedName(database: "d", table: "c"))
+            return .restoreTable(TableRestoreRequest(table: table, copy: copy, target: target, history: nil))
+        }
+        let names = "6461746162617365,64/7461626c65,74/6e65775f6461746162617365,64/6e65775f7461626c65,63/746172676574,"
+        let gtid = GTID(domain: 0, server: 1, sequence: 5)
+        let time = "313937302d30312d30325430303a30303a30305a"
+        let requests: [(BackupRequest, BackupAction, String)] = [
+            (.create, .create, ""), (.status(job: "j"), .status, "6a6f62,6a"),
+            (.search(LogQuery(table: nil, kind: nil, since: moment, limit: 9)), .search, "73696e6365,\(time)/6c696d6974,39"),
+            (restore(.time(moment)), .restoreTable, names + time),
+            (restore(.before(gtid)), .restoreTable, names + "6265666f726520302d312d35"),
+            (restore(.through(gtid)), .restoreTable, names + "7468726f75676820302d312d35"),
+        ]
+        for (request, action, message) in requests {
+            #expect(BackupRequest(action, message: message) { $0 == "1970-01-02T00:00:00Z" ? moment : nil } == request)
+            #expect(request.command.relayableLine == ".backup \(action.rawValue) \(message)")
+        }
+    }
+
+    @Test func `a job's status keeps its released rows`() {
+        let change = LoggedChange(time: "t", gtid: "g", table: "", kind: "drop", rowCount: nil, history: nil)
+        let statuses: [(BackupJobStatus, [[String?]])] = [
+            (.running(progress: "p"), [["progress", "p"]]), (.failed("e"), [["error", "e"]]),
+            (.done([change]), [["done", "true"], ["row", "74,67,,64726f70,,"]]),
+        ]
+        for (status, rows) in statuses { #expect(status.table.rows == rows && BackupJobStatus(rows: rows) == status) }
+        #expect(BackupJobStatus.done([change]).records(as: LoggedChange.self) == [change])
+    }
+}

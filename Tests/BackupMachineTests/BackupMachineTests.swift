@@ -1,0 +1,183 @@
+import BackupMachine
+import ClusterModel
+import Testing
+
+/// A machine with a clock and a role. It takes a base backup every 1,000 s, and runs a drill every 5,000 s.
+private struct Node {
+    static let start = 1_000_000
+
+    var machine = BackupMachine(now: Moment(seconds: start))
+    var duty = BackupConditions.Duty.master
+    var epoch = Epoch.first
+    var seconds = start
+    var hasRunningJob = false
+
+    var now: Moment { Moment(seconds: seconds) }
+    var end: ArchiveEnd { ArchiveEnd(position: Position(GTID(domain: 0, server: 1, sequence: 7)), time: now) }
+    var health: String? { machine.healthProblem(conditions) }
+
+    var conditions: BackupConditions {
+        BackupConditions(
+            duty: duty, epoch: epoch, nowMs: seconds * 1000, now: now, intervals: BackupIntervals(baseSeconds: 1000, drillSeconds: 5000),
+            hasRunningJob: hasRunningJob)
+    }
+
+    /// A master that archives, and has just taken a base backup.
+    static func archiving() -> Node {
+        var node = Node()
+        node.tick()
+        node.open(bases: [node.now])
+        return node
+    }
+
+    @discardableResult mutating func tick(after elapsed: Int = 0, wasForced: Bool = false) -> [BackupMachine.Action] {
+        seconds += elapsed
+        return machine.ticked(conditions, wasPromotedByForce: wasForced)
+    }
+
+    @discardableResult mutating func answer(_ answer: BackupMachine.Answer) -> [BackupMachine.Action] {
+        machine.repositoryAnswered(answer, conditions)
+    }
+
+    @discardableResult mutating func open(_ id: String = "h", bases: [Moment] = [], isInLog: Bool = true) -> [BackupMachine.Action] {
+        answer(.opened(history: id, end, HistoryContents(baseTimes: bases, lastDrill: nil), isInLog: isInLog))
+    }
+}
+
+struct BackupMachineTests {
+    private static let firstRequests: [(BackupConditions.Duty, Bool, [BackupMachine.Action])] = [
+        (.none, false, []),
+        (.slave, false, [.send(.readEnd(toleratesFailure: true))]),
+        (.slave, true, [.send(.readEnd(toleratesFailure: true))]),
+        (.pausedMaster, false, []),
+        (.master, false, [.send(.open(replacing: nil))]),
+        (.master, true, [.send(.readHistoryID)]),
+    ]
+
+    @Test(arguments: firstRequests)
+    func `the role decides the first request, and no second one is sent meanwhile`(
+        duty: BackupConditions.Duty, wasForced: Bool, actions: [BackupMachine.Action]
+    ) {
+        var node = Node()
+        node.duty = duty
+        #expect(node.tick(wasForced: wasForced) == actions)
+        #expect(node.tick(after: 100, wasForced: wasForced) == [])
+    }
+
+    @Test func `a new history gets a base backup at once, and later ones follow the schedule`() {
+        var node = Node()
+        node.tick()
+        #expect(node.open() == [.startArchiver])
+        #expect(node.tick(after: 1) == [.takeBase])
+        #expect(node.machine.summary == "There is no base backup yet.")
+        #expect(node.machine.baseRequested() == [])
+        node.machine.baseEnded(error: nil, node.conditions)
+        #expect(node.tick(after: 499) == [.send(.review(mayExpire: true))])
+        #expect(node.tick(after: 1) == [.drill])
+        #expect(node.tick(after: 499) == [])
+        #expect(node.tick(after: 1) == [.takeBase])
+    }
+
+    @Test func `a failed base backup is reported, and repeated with backoff`() {
+        var node = Node.archiving()
+        _ = node.machine.baseRequested()
+        let pauses = (1...4).map { _ in
+            node.machine.baseEnded(error: "full", node.conditions)
+            return (1...100).first { _ in node.tick(after: 1).contains(.takeBase) }
+        }
+        #expect(pauses == [2, 4, 8, 16])
+        #expect(node.health == "The last base backup has failed: full.")
+    }
+
+    @Test(arguments: ["a job", "a base backup", "a drill"])
+    func `retention waits while objects are in use`(user: String) {
+        var node = Node.archiving()
+        switch user {
+        case "a job": node.hasRunningJob = true
+        case "a base backup": _ = node.machine.baseRequested()
+        default:
+            #expect(node.tick(after: 500).contains(.drill))
+            node.answer(.reviewed(history: "h", HistoryContents(baseTimes: [Moment(seconds: Node.start)], lastDrill: nil)))
+        }
+        #expect(node.tick(after: 30) == [.send(.review(mayExpire: false))])
+    }
+
+    @Test(arguments: ["lost transactions", "purged", "no longer has", "promoted by force"])
+    func `a broken chain starts a new history, and is reported until that has a base backup`(cause: String) {
+        var node = cause == "purged" || cause == "no longer has" ? Node.archiving() : Node()
+        node.tick(after: 30, wasForced: cause == "promoted by force")
+        switch cause {
+        case "lost transactions": node.open(isInLog: false)
+        case "promoted by force": node.answer(.historyID("h"))
+        case "no longer has": #expect(node.answer(.reviewed(history: "h", nil)).first == .stopArchiver)
+        default:
+            node.answer(.reviewed(history: "h", HistoryContents(baseTimes: [], lastDrill: nil)))
+            #expect(node.machine.archiverFoundGap(node.conditions).first == .stopArchiver)
+        }
+        #expect(node.health?.contains(cause) == true && node.machine.lastRestorable == nil)
+        #expect(node.tick() == [.send(.open(replacing: "h"))])
+        node.open("new")
+        #expect(node.tick() == [.takeBase] && node.machine.isChainBroken)
+        node.machine.baseEnded(error: nil, node.conditions)
+        #expect(node.health == nil && node.machine.history == "new")
+    }
+
+    @Test(arguments: [true, false])
+    func `an answer from an earlier term as master does not count`(ticksFirst: Bool) {
+        var node = Node()
+        node.tick()
+        node.epoch = Epoch(rawValue: 2)
+        if ticksFirst { #expect(node.tick() == []) }
+        #expect(node.open() == [])
+        #expect(node.tick() == [.send(.open(replacing: nil))])
+    }
+
+    @Test func `a former master stops archiving, forgets its problems, and keeps its log from the archive's end`() {
+        var node = Node.archiving()
+        let end = ArchiveEnd(position: Position(GTID(domain: 0, server: 1, sequence: 9)), time: node.now)
+        node.machine.archiveAdvanced(to: end)
+        _ = node.machine.baseRequested()
+        node.duty = .none
+        #expect(node.tick() == [.stopArchiver])
+        node.machine.baseEnded(error: BackupMachine.interruptedBaseReason, node.conditions)
+        #expect(node.machine.state == .observing(stalledAt: nil) && node.machine.end == end)
+        node.duty = .master
+        node.tick()
+        #expect(node.health == nil)
+    }
+
+    @Test func `a failure is logged once, and retried after two seconds`() {
+        var node = Node.archiving()
+        #expect(node.machine.archiverFailed("down", node.conditions) == [.stopArchiver, .reportFailure("down")])
+        #expect(node.tick(after: 1) == [])
+        #expect(node.tick(after: 1) == [.send(.open(replacing: nil))])
+        #expect(node.answer(.failed("down")) == [])
+        #expect(node.health == "Backups do not work: down.")
+    }
+
+    @Test func `health reports an archive that does not advance, on the master and on a slave`() {
+        var (master, silent, slave) = (Node.archiving(), Node(), Node())
+        master.tick(after: 30)
+        #expect(master.health == nil)
+        master.tick(after: 1)
+        #expect(master.health == "The archive is complete only up to 1970-01-12T13:46:40Z.")
+        silent.tick(after: 31)
+        #expect(silent.health == "Nothing is archived, because the repository does not answer.")
+        slave.duty = .slave
+        let end = slave.end
+        slave.tick(after: 61)
+        slave.answer(.end(end))
+        #expect(slave.health?.hasSuffix("check that the master has the same backup settings.") == true)
+        #expect(slave.tick(after: 2) == [.send(.readEnd(toleratesFailure: false))])
+    }
+
+    @Test func `an operator's drill clears a failed one`() {
+        var node = Node.archiving()
+        node.tick(after: 500)
+        node.machine.archiveAdvanced(to: node.end)
+        node.machine.drillEnded(error: "damaged", node.conditions)
+        #expect(node.health == "The last restore drill has failed: damaged.")
+        node.answer(.reviewed(history: "h", HistoryContents(baseTimes: [Moment(seconds: Node.start)], lastDrill: node.now)))
+        #expect(node.health == nil)
+    }
+}
