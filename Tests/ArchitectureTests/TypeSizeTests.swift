@@ -4,7 +4,7 @@ import Testing
 @Suite struct TypeSizeTests {
     private static let classLinesMax = 600
     /// The largest group of types that refer to each other, where it has more than three. Lower a number when its group shrinks.
-    private static let cycles = ["NodeRuntime": 14, "Master": 7, "ConsistencyCheck": 5, "LocalDatabase": 5, "Slave": 4, "ReplicationLog": 4]
+    private static let cycles = ["Master": 7, "ConsistencyCheck": 5, "LocalDatabase": 5, "Slave": 4, "ReplicationLog": 4]
 
     @Test func `a class has at most 600 lines, with its extensions`() {
         let declarations = Module.shipped.flatMap(\.files).flatMap(\.declarations)

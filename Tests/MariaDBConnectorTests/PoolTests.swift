@@ -79,10 +79,10 @@ import Testing
         let connection = try await until("a") { callers.connections["a"] }
         _ = try await connection.run("SET session_track_schema=1")
         _ = try await connection.run("USE test")
-        #expect(connection.database == Array("test".utf8))
+        #expect(connection.session.database == Array("test".utf8))
         try await onLoop { _ in callers.giveBack(pool, "a") }
         let next = try await until("the waiter") { callers.connections["waits"] }
-        #expect(next.database == nil)
+        #expect(next.session.database == nil)
         try await end(callers)
     }
 

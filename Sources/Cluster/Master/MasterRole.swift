@@ -1,3 +1,4 @@
+package import AdminAPI
 package import ClusterModel
 package import Consensus
 import DataDirectory
@@ -17,7 +18,6 @@ import SystemIO
 /// The leader's role: admits slaves, ships the log and heartbeats to them, and serves clients once the database has applied the whole log.
 @LoopActor package final class MasterRole: ActiveRole {
     private static let slaveLinksMax = 256
-    private static let trackedHeartbeatsMax = 256
 
     package unowned let delegate: any MasterDelegate
     package var context: NodeContext { delegate.context }
@@ -41,17 +41,12 @@ import SystemIO
     /// Which server IDs wrote which ranges of this master's log, or nil until that is known.
     package private(set) var logHistory: LogHistory?
 
-    /// The loop time at which each disconnected member was last heard from.
-    private(set) var lastHeardMs: [NodeID: Int] = [:]
-    package var lagTracker = LagTracker()
+    private var progress: MemberProgress = MemberProgress()
+    private var lagTracker = LagTracker()
     private let positionPoll: PositionPoll
     private var heartbeatTimer: TimerID?
     private var isStopped = false
-    /// The send times of recent heartbeats, by round number.
-    private var heartbeatSentMs: [UInt64: Int] = [:]
     private var lastHeartbeatPosition = Position.start
-    /// Each member's last known received position.
-    package var receivedPositions: [NodeID: Position] = [:]
 
     /// - Parameter replica: the replica to take over if this node was elected, or nil if the database is already a master's.
     ///
@@ -83,7 +78,7 @@ import SystemIO
         readIndexRounds.newestConfirmedRound = { [unowned self] in newestConfirmedRound }
         readIndexRounds.sendHeartbeat = { [unowned self] in sendHeartbeats() }
         shipping.commitListeners = { [weak self] in self?.slaves.filter { !$0.isWitness } ?? [] }
-        throttle.electableSlaves = { [weak self] in self?.electableSlaves ?? [:] }
+        throttle.electableSlaves = { [weak self] in context.hasAutomaticFailover ? self?.candidates.electable ?? [:] : [:] }
     }
 
     /// Starts the role. Call after the node has made it the active role.
@@ -112,7 +107,7 @@ import SystemIO
     /// The other members that hold the log or are about to.
     var otherDataNodes: [Member] { membershipDriver.otherMembers.filter { $0.kind != .witness } }
 
-    private var lowestReceivedPosition: Position { otherDataNodes.map { receivedPositions[$0.id] ?? .start }.min() ?? .start }
+    private var lowestReceivedPosition: Position { otherDataNodes.map { progress.received(by: $0.id) }.min() ?? .start }
 
     func configureGate() {
         if let counted = inSyncTracker.requiredNodes {
@@ -257,7 +252,7 @@ import SystemIO
         for slave in slaves where slave.member?.id == id {
             slave.refuseAsRemoved("node \(id) was removed from this cluster; to join again it needs an empty data directory")
         }
-        receivedPositions[id] = nil
+        progress.removed(id)
         membershipDriver.whenListCommitted { done($0 ? .success(found) : .failure(MembershipDriver.uncommittedRemovalError(id))) }
     }
 
@@ -267,9 +262,29 @@ import SystemIO
     package func slaveLinkEnded(_ slave: SenderDriver) {
         delegate.preAuthLimiter.unregister(slave)
         slaves.removeAll { $0 === slave }
-        if let member = slave.member { shipping.pacer.remove(member.id) }
+        guard let member = slave.member else { return }
+        shipping.pacer.remove(member.id)
         let now = EventLoop.nowMs()
-        if let member = slave.member { lastHeardMs[member.id] = max(lastHeardMs[member.id] ?? .min, now - slave.lastSeenMs(nowMs: now)) }
+        progress.linkEnded(of: member.id, heardAtMs: now - slave.lastSeenMs(nowMs: now))
+    }
+
+    /// Announces the leader to disconnected members, and removes those that are permanently gone.
+    private func checkAbsentMembers() {
+        for member in membershipDriver.otherMembers where !slaves.contains(where: { $0.member?.id == member.id }) {
+            delegate.elections.announceLeadership(to: member.id)
+            let silentMs = EventLoop.nowMs() - (progress.lastHeardMs(of: member.id) ?? membershipDriver.beganMs)
+            guard silentMs > context.settings.replication.peerTimeoutMs,
+                let successor = StaleMembers(configuration: membershipDriver.configuration, slaves: summaries).replacement(for: member)
+            else { continue }
+            remove(member.id) { [log = context.log] result in
+                switch result {
+                case .success:
+                    log.logAndAudit(
+                        "a node took the place of another, whose data folder is gone", ["gone": "\(member.id)", "node": "\(successor.id)"])
+                case .failure(let error): log.info("a stale member can't be removed yet", ["node": "\(member.id)", "why": error.messageText])
+                }
+            }
+        }
     }
 
     // MARK: Heartbeats
@@ -306,8 +321,6 @@ import SystemIO
 
     private func sendHeartbeats() {
         readIndexRounds.beginRound()
-        heartbeatSentMs[readIndexRounds.currentRound] = EventLoop.nowMs()
-        heartbeatSentMs[readIndexRounds.currentRound &- UInt64(Self.trackedHeartbeatsMax)] = nil
         let heartbeat = currentHeartbeat
         lastHeartbeatPosition = heartbeat.position
         for slave in slaves { slave.sendHeartbeat(heartbeat) }
@@ -333,7 +346,7 @@ import SystemIO
         guard let member = slave.member, context.membership.list.contains(member) else { return }
         // Count the heartbeat response even if the slave is taking a snapshot, because it still confirms this node's leadership.
         if slave.lastAck.lastHeartbeatNumber != before.lastHeartbeatNumber {
-            if let sent = heartbeatSentMs[slave.lastAck.lastHeartbeatNumber] {
+            if let sent = readIndexRounds.sentMs(ofRound: slave.lastAck.lastHeartbeatNumber) {
                 delegate.elections.recordHeartbeatReply(from: member.id, sentMs: sent)
             }
             readIndexRounds.completeConfirmedReads()
@@ -353,7 +366,7 @@ import SystemIO
 
     /// Counts the acknowledgement of a slave whose log is known to be a prefix of this master's.
     package func countAcknowledgement(_ slave: SenderDriver, _ id: NodeID) {
-        receivedPositions[id] = slave.lastAck.received
+        progress.acknowledged(slave.lastAck.received, by: id)
         // This slave may restore the quorum. Recount now instead of refusing writes until the next heartbeat.
         if commitGate.isQuorumLost { checkQuorumReachable() }
         commitGate.recordAck(by: id, to: slave.lastAck.received)
@@ -372,6 +385,80 @@ import SystemIO
         Frame.Heartbeat(
             position: advertisedPosition, committed: commitGate.commitLimit, number: readIndexRounds.currentRound, clockMs: WallClock.unixTimeMs(),
             nodes: nodes())
+    }
+
+    // MARK: Successors
+
+    private var summaries: [SlaveSummary] { slaves.compactMap(\.summary) }
+
+    package var candidates: FailoverCandidates {
+        FailoverCandidates(
+            master: context.id, configuration: membershipDriver.configuration, slaves: summaries,
+            takeoverEnd: takeover.map { Position($0.epochMarker) })
+    }
+
+    /// A slave that has applied the whole log, while this node's own database is still applying it.
+    package var fasterSuccessor: Member? { takeover?.hasBacklog == true ? candidates.bestIfCaughtUp : nil }
+
+    /// Whether slave `id` has the whole log on disk and has applied it.
+    package func isFullyCaughtUp(_ id: NodeID) -> Bool {
+        guard let slave = slaves.first(where: { $0.member?.id == id }), slave.hasMatchingLog, hasNoPendingCommits else { return false }
+        return slave.lastAck.received >= logEnd && slave.lastAck.applied >= logEnd
+    }
+
+    // MARK: Status
+
+    package func nodes() -> [NodeStatus] {
+        let own = NodeStatus(
+            id: context.id, role: .master, address: context.advertisedAddress,
+            state: takeover?.state ?? (delegate.notReady == nil ? .serving : .starting),
+            received: advertisedPosition, applied: context.appliedPosition.value, lagMs: 0, lastSeenMs: 0)
+        let connected = slaves.compactMap { $0.status(master: advertisedPosition, lag: &lagTracker) }
+        let absent = membershipDriver.otherMembers.filter { member in !connected.contains { $0.id == member.id } }
+        let away = absent.map { progress.status(ofAbsent: $0, nowMs: EventLoop.nowMs()) }
+        return ([own] + connected + away).sorted { $0.id < $1.id }
+    }
+
+    /// The newest protocol version that every member is known to speak. A member that is not connected may run any release.
+    package var clusterVersion: ProtocolVersion {
+        let versions = membershipDriver.otherMembers.map { member in
+            slaves.first { $0.member?.id == member.id }?.slaveProtocolVersion ?? .oldestSupported
+        }
+        return (versions + [.newestSupported]).min() ?? .oldestSupported
+    }
+
+    package var statusFields: [StatusField] {
+        var fields = [
+            StatusField("received", advertisedPosition), StatusField("committed", advertisedPosition), StatusField("applied", advertisedPosition),
+            StatusField("replication.acks", acksDescription), StatusField("commits", commitGate.stateDescription),
+            StatusField("in_sync", inSyncTracker.inSyncDescription),
+            StatusField("slaves.connected", slaves.count { !$0.isWitness }),
+        ]
+        for slave in nodes() where slave.role == .slave {
+            let progress = "received=\(slave.receivedPosition) applied=\(slave.appliedPosition) lag_ms=\(slave.lagMs.map(String.init) ?? "-")"
+            fields.append(StatusField("slave.\(slave.id)", "state=\(slave.state) \(progress) address=\(slave.address)"))
+        }
+        fields += throttle.statusFields
+        let purge = context.replicationLog.binlogPurge
+        fields += purge.statusFields
+        let left = otherDataNodes.filter { progress.received(by: $0.id) < purge.logStartsAfter ?? .start }
+        if !left.isEmpty { fields.append(StatusField("binlog.too_short_for", left.map { "\($0.id)" }.joined(separator: ","))) }
+        return fields + delegate.snapshots.statusFields
+    }
+
+    private var acksDescription: String {
+        let voters = max(1, membershipDriver.configuration.dataVoters.count)
+        if inSyncTracker.requiredNodes != nil { return "all in sync: the witness knows who that is" }
+        return commitGate.mustGateCommits ? "\(commitGate.requiredCopies - 1), with the master \(commitGate.requiredCopies) of \(voters) nodes" : "0"
+    }
+
+    package var health: Health {
+        if let problem = takeover?.healthMessage ?? commitGate.blockedMessage { return .problem(problem) }
+        guard !commitGate.isQuorumLost else {
+            return .problem("This master refuses writes: they must be on \(commitGate.requiredCopies) nodes, and too few are within reach.")
+        }
+        return MasterHealth(nodes: nodes(), configuration: membershipDriver.configuration, slaves: summaries, localProblem: delegate.localProblem)
+            .health
     }
 
     // MARK: Positions

@@ -13,6 +13,7 @@ package import EventLoop
     }
 
     private static let waitersMax = 100_000
+    private static let timedRoundsMax: UInt64 = 256
 
     private let loop: EventLoop
     private let timeoutMs: @LoopActor () -> Int
@@ -20,6 +21,7 @@ package import EventLoop
     private var waiters = ReadIndex<Waiter>()
     /// The number of the last heartbeat sent.
     package var currentRound: UInt64 { waiters.lastHeartbeatNumber }
+    private var beganMs: [UInt64: Int] = [:]
     private var timeoutTimer: TimerID?
     /// Sends every slave a heartbeat with the next round number.
     var sendHeartbeat: (@LoopActor () -> Void)?
@@ -34,7 +36,14 @@ package import EventLoop
     }
 
     /// Advances the round number. Call just before sending a heartbeat.
-    package func beginRound() { waiters.heartbeatBegan() }
+    package func beginRound() {
+        waiters.heartbeatBegan()
+        beganMs[currentRound] = EventLoop.nowMs()
+        beganMs[currentRound &- Self.timedRoundsMax] = nil
+    }
+
+    /// Returns the time at which a recent heartbeat was sent.
+    func sentMs(ofRound round: UInt64) -> Int? { beganMs[round] }
 
     /// Calls `done` with the position that the read must see, once it is confirmed that this node was the leader when the read arrived.
     package func confirmLeadership(_ done: @escaping @LoopActor (Result<Position, ReplyError>) -> Void) {

@@ -241,6 +241,15 @@ package import Replication
             lastSeenMs: lastSeenMs(nowMs: now))
     }
 
+    /// Nil until the slave is admitted.
+    var summary: SlaveSummary? {
+        guard let member else { return nil }
+        return SlaveSummary(
+            member: member, isWitness: isWitness, hasMatchingLog: hasMatchingLog, state: lastAck.state, received: lastAck.received,
+            applied: lastAck.applied, hasManualFailover: profile?.hasManualFailover == true, applyFailureReason: applyFailureReason,
+            reportedProblem: reportedProblem)
+    }
+
     package func lastSeenMs(nowMs: Int) -> Int { machine.msSinceLastFrame(nowMs: nowMs) }
 
     package func outputDrained() {

@@ -40,12 +40,14 @@ import Telemetry
     var link: LeaderLink { get }
 }
 
-extension SlaveDelegate {
+extension ReplyError {
     /// The error for a client that requests data from a witness.
-    package var witnessRefusal: ReplyError {
-        ReplyError(.notMaster, "this node is a witness and holds no data; the master is at \(masterDescription)")
+    package static func witnessRefusal(master: String) -> ReplyError {
+        ReplyError(.notMaster, "this node is a witness and holds no data; the master is at \(master)")
     }
+}
 
+extension SlaveDelegate {
     var nodeProfile: NodeProfile {
         var profile = NodeProfile(layout: context.clusterWideServerSettings, problem: localProblem)
         profile.hasNoReaders = !context.isWitness && !context.database.hasRecentReaders.isSet

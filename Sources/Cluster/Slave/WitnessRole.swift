@@ -131,6 +131,8 @@ import SystemIO
     package func databaseIsDown() {}
     package func databaseFailed(_ why: String) -> Bool { false }
     package func linkArrived(_ channel: Channel, rest: [UInt8]) { delegate.refuseLink(channel, of: "witness") }
-    package func confirmedPosition(_ done: @escaping @LoopActor (Result<Position, ReplyError>) -> Void) { done(.failure(delegate.witnessRefusal)) }
+    package func confirmedPosition(_ done: @escaping @LoopActor (Result<Position, ReplyError>) -> Void) {
+        done(.failure(.witnessRefusal(master: delegate.masterDescription)))
+    }
 
 }

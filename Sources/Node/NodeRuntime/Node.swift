@@ -25,20 +25,8 @@ import StatementGate
 import SystemIO
 import TableChecksums
 
-/// The process that a node runs in.
-@LoopActor protocol NodeProcess: AnyObject {
-    /// Called once, when clients can be served for the first time.
-    func becameReady()
-    /// Ends the process with an error.
-    func fail(_ reason: String)
-    func shutDown()
-    func restart() throws(ReplyError)
-    /// Reads the configuration file again.
-    func reload() throws(ReplyError) -> AdminResult
-}
-
 /// The composition root of a running node. It creates the node's components and stops them. Each component owns its own state.
-@LoopActor final class Node {
+@LoopActor final class Node: NodeServices {
     private static let tickMs = 1000
     private static let binlogRetryMs = 20
     /// The time that an external database gets to stop replicating at shutdown.
@@ -50,23 +38,29 @@ import TableChecksums
     private var onStopped: (@LoopActor () -> Void)?
     private var isFinishing = false
 
-    private(set) lazy var roles = RoleController(self)
-    private(set) lazy var database = DatabaseSupervisor(self)
-    private(set) lazy var members = MembershipKeeper(self)
-    private(set) lazy var admin = ClusterAdmin(self)
+    private(set) lazy var roles: RoleState = RoleState(
+        context, elections: { [unowned self] in elections }, onChange: { [unowned self] in clients.nodeChanged() })
+    private lazy var database: DatabaseSupervisor = DatabaseSupervisor(
+        self, onHalted: { [unowned self] in roleController.databaseHalted() }, onStopped: { [unowned self] in onStopped?() })
+    private lazy var members: MembershipKeeper = MembershipKeeper(self, database) { [unowned self] in roleController.follow($0, elections.epoch) }
+    private lazy var changes: MasterChanges = MasterChanges(self, database, members)
+    private lazy var roleController: RoleController = RoleController(self, database, members, changes)
+    private lazy var leaderSearch: LeaderSearch = LeaderSearch(self, members)
+    private lazy var unhealthyHandover: UnhealthyMasterHandover = UnhealthyMasterHandover(self, changes)
+    private lazy var admin: ClusterAdmin = ClusterAdmin(self, database, changes, reporter)
     private(set) lazy var importKeeper: ImportKeeper = ImportKeeper(
         context, duty: { [unowned self] in database.settingsDuty }, mysqlAddress: { [unowned self] in reporter.reachableMySQLAddress },
         changed: { [unowned self] in clients.nodeChanged() })
     private(set) lazy var backup: BackupService = BackupService(context, delegate: self)
-    private(set) lazy var reporter = NodeReporter(self)
-    private(set) lazy var peers = PeerService(self)
-    private(set) lazy var peerQueries = PeerQueries(context, clients) { [unowned self] in elections.address(of: $0) }
-    private(set) lazy var clients = ClientLoops(context, on: threads, delegate: self, admin: admin) { [unowned self] in reporter.facts }
-    private(set) lazy var elections = ElectionDriver(context, for: roles, seed: .random(in: .min ... .max))
-    private(set) lazy var snapshots = SnapshotServer(context, for: roles)
-    private(set) lazy var verifier = Verifier(context, for: roles)
-    private(set) lazy var monitor = Monitor(context, for: reporter)
-    private(set) lazy var liveFeed = LiveFeed(monitor)
+    private(set) lazy var reporter: NodeReporter = NodeReporter(self, database, members, changes.failoverPause, leaderSearch)
+    private(set) lazy var peers: PeerService = PeerService(self, members, admin)
+    private(set) lazy var peerQueries: PeerQueries = PeerQueries(context, clients) { [unowned self] in elections.address(of: $0) }
+    private(set) lazy var clients: ClientLoops = ClientLoops(context, on: threads, delegate: self, admin: admin) { [unowned self] in reporter.facts }
+    private(set) lazy var elections: ElectionDriver = ElectionDriver(context, for: roleController, seed: .random(in: .min ... .max))
+    private(set) lazy var snapshots: SnapshotServer = SnapshotServer(context, for: roles)
+    private(set) lazy var verifier: Verifier = Verifier(context, for: roles)
+    private(set) lazy var monitor: Monitor = Monitor(context, for: reporter)
+    private(set) lazy var liveFeed: LiveFeed = LiveFeed(monitor)
     private(set) lazy var verifySchedule: ScheduledVerification = ScheduledVerification(context, verifier)
     private(set) lazy var splitParty: SplitParty = SplitParty(
         context: context, elections: elections, role: { [unowned self] in roles.current },
@@ -79,14 +73,14 @@ import TableChecksums
     ) throws(MembershipFileError) {
         self.threads = threads
         context = try NodeContext(loop, settings, directory, address: address, log: log)
-        context.probe.onChecked = { [unowned self] in roles.unhealthyHandover.handOverIfUnhealthy() }
+        context.probe.onChecked = { [unowned self] in unhealthyHandover.handOverIfUnhealthy() }
         scheduleTick()
     }
 
     func start(in process: any NodeProcess) {
         self.process = process
         monitor.startMonitoring()
-        roles.start()
+        roleController.start()
         scheduleSplitCheck()
     }
 
@@ -120,7 +114,7 @@ import TableChecksums
             if let record = roles.leaderLink?.masterProfile?.verification { verifier.adoptRecord(record) }
             verifySchedule.tick(slaves: database.settingsDuty == .master ? roles.current.master?.slaves.profiles : nil)
             if !clients.sharedState.replicas.sortedByServerID.isEmpty { context.replicationLog.recordBinlogUse() }
-            roles.leaderSearch.tick()
+            leaderSearch.tick()
             context.warnIfCertificateExpires()
             context.log.flushSuppressedLines()
             scheduleTick()
@@ -160,8 +154,6 @@ import TableChecksums
             database.stop(killing: false)
         }
     }
-
-    func databaseStopped() { onStopped?() }
 }
 
 extension Node: SessionDelegate {
@@ -217,11 +209,11 @@ extension Node: MasterDelegate {
     var readAvailabilityHint: String { reporter.servesReads ? "; reads still work here" : "" }
     var serverID: UInt32 { roles.serverID }
     func isLeading(as master: MasterRole) -> Bool { roles.current.master === master }
-    func becameMaster() { roles.becameMaster() }
+    func becameMaster() { roleController.becameMaster() }
     func storeMemberList(_ list: MemberList) throws(SystemError) { try members.store(list) }
     func closeForwardedSessions(_ id: NodeID) { clients.broadcast { $0.slaveFellSilent(id) } }
     func replicateMemoryTables() { database.memoryTables.scheduleRewrite() }
-    func checkMasterFitness() { roles.unhealthyHandover.handOverIfUnhealthy() }
+    func checkMasterFitness() { unhealthyHandover.handOverIfUnhealthy() }
     var verificationText: String { verifier.record.text }
 
     /// Exits the process, unless this node has already resigned as master, which it does if other nodes can take over.
@@ -246,7 +238,7 @@ extension Node: BackupDelegate {
 
 extension Node: SlaveDelegate {
     var masterAddress: NodeAddress? { roles.masterAddress }
-    var masterDescription: String { masterAddress?.description ?? "-" }
+    var masterDescription: String { roles.masterDescription }
     func install(members text: String, isFromMaster: Bool) { members.install(text, isFromMaster: isFromMaster) }
     func caughtUpWithLeader() { roles.caughtUpWithMaster() }
     var rebuildRequest: RebuildTurns.Request { roles.current.slave?.snapshot.rebuildRequest ?? .idle }

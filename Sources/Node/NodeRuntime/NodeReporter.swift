@@ -35,29 +35,38 @@ import Telemetry
     var isFirstStartPending: Bool { hasFirstStartWork && !context.isWitness && roles.current.slave == nil }
     var hasFirstStartWork: Bool = false
 
-    private unowned let node: Node
+    private unowned let node: any NodeServices
+    private let supervisor: DatabaseSupervisor
+    private let membership: MembershipKeeper
+    private let failoverPause: FailoverPause
+    private let leaderSearch: LeaderSearch
     private let context: NodeContext
     private let startedMs = EventLoop.nowMs()
     private let startedAtUnixMs: Int = Int(WallClock.unixTimeMs())
 
-    init(_ node: Node) { (self.node, context) = (node, node.context) }
+    init(
+        _ node: any NodeServices, _ supervisor: DatabaseSupervisor, _ membership: MembershipKeeper, _ failoverPause: FailoverPause,
+        _ leaderSearch: LeaderSearch
+    ) {
+        self.node = node
+        self.supervisor = supervisor
+        self.membership = membership
+        self.failoverPause = failoverPause
+        self.leaderSearch = leaderSearch
+        context = node.context
+    }
 
     private var settings: NodeSettings { context.settings }
-    private var roles: RoleController { node.roles }
+    private var roles: RoleState { node.roles }
     private var configuration: Configuration { context.membership.configuration }
-    private var isFailoverPaused: Bool { node.admin.failoverPause.isPaused }
+    private var isFailoverPaused: Bool { failoverPause.isPaused }
     private var isAutoFailoverActive: Bool { context.hasAutomaticFailover && !isFailoverPaused }
 
     var reachableMySQLAddress: NodeAddress? {
         mysqlAddress.map { $0.isWildcard ? NodeAddress(host: NodeAddress(context.advertisedAddress)?.host ?? $0.host, port: $0.port) : $0 }
     }
 
-    var servesReads: Bool { node.database.isServing && context.probe.healthProblem == nil }
-
-    var noMasterReason: String {
-        roles.current.master?.takeover?.cannotServeReason.map { "there is no master now: this node was elected, and can't serve, since \($0)" }
-            ?? "there is no master now; see .status"
-    }
+    var servesReads: Bool { supervisor.isServing && context.probe.healthProblem == nil }
 
     // MARK: Sessions
 
@@ -67,17 +76,17 @@ import Telemetry
         // A master that is stepping down reports its own epoch to waiting requests, even if the election has moved to a later epoch.
         facts.epoch = roles.current.master?.epoch ?? elections.epoch
         (facts.masterPortAddress, facts.masterMySQLAddress) = (masterPortAddress, masterMySQLAddress)
-        (facts.masterAddress, facts.servesReads, facts.noMasterReason) = (roles.masterAddress, servesReads, noMasterReason)
+        (facts.masterAddress, facts.servesReads, facts.noMasterReason) = (roles.masterAddress, servesReads, roles.noMasterReason)
         (facts.notReadyError, facts.hasServedClients, facts.writeRefusal) = (
-            node.notReady, node.database.hasServedClients, roles.current.activeRole?.writeRefusal ?? node.importKeeper.writeRefusal
+            supervisor.notReady, supervisor.hasServedClients, roles.current.activeRole?.writeRefusal ?? node.importKeeper.writeRefusal
         )
         facts.formerMasterHeardMs = elections.formerLeaderHeardMs
-        facts.dataRefusal = context.isWitness ? node.witnessRefusal : node.members.removalError
+        facts.dataRefusal = context.isWitness ? .witnessRefusal(master: roles.masterDescription) : membership.removalError
         (facts.delaysWrites, facts.isStopping, facts.isDatabaseUp) = (
-            node.admin.switchover != nil || node.splitClaimant.delaysWrites, context.isStopping, context.database.isUp
+            roles.isSwitchingOver || node.splitClaimant.delaysWrites, context.isStopping, context.database.isUp
         )
         (facts.configuration, facts.removedNodeIDs) = (configuration, context.membership.removedMembers.map(\.id))
-        (facts.appliedTerm, facts.databaseVersion, facts.endpoints) = (context.appliedPosition.generation, node.database.version, endpoints)
+        (facts.appliedTerm, facts.databaseVersion, facts.endpoints) = (context.appliedPosition.generation, supervisor.version, endpoints)
         return facts
     }
 
@@ -90,14 +99,14 @@ import Telemetry
             StatusField("epoch", elections.epoch.rawValue), StatusField("cluster", settings.cluster.name),
             StatusField("address", context.advertisedAddress),
             StatusField("mysql", mysqlAddress?.description ?? "off"), StatusField("http", httpAddress?.description ?? "off"),
-            StatusField("master", node.masterDescription), StatusField("version", DDBVersion.text), StatusField("commit", buildCommit),
+            StatusField("master", roles.masterDescription), StatusField("version", DDBVersion.text), StatusField("commit", buildCommit),
             StatusField("protocol", ProtocolVersion.newestSupported.number),
             StatusField("protocol.cluster", value: clusterVersion.map { .number(Int($0.number)) } ?? .text("-")),
         ]
         let database = [
             StatusField("database", context.isWitness ? "none" : context.database.isUp ? "up" : "down"),
-            StatusField("database.mode", settings.database.mode.rawValue), StatusField("database.version", node.database.version),
-            StatusField("database.corrections", node.database.driftMonitor.correctionCount), StatusField("members", members.isEmpty ? "-" : members),
+            StatusField("database.mode", settings.database.mode.rawValue), StatusField("database.version", supervisor.version),
+            StatusField("database.corrections", supervisor.driftMonitor.correctionCount), StatusField("members", members.isEmpty ? "-" : members),
             StatusField("failover", failoverDescription), StatusField("uptime_ms", EventLoop.nowMs() - startedMs),
         ]
         let (pool, tls) = (clients.sharedState.poolUsage, settings.tls.clientEncryption.rawValue)
@@ -154,7 +163,7 @@ import Telemetry
     // MARK: Health
 
     var health: Health {
-        if let removal = node.members.removalError { return .problem("Not serving: \(removal.messageText).") }
+        if let removal = membership.removalError { return .problem("Not serving: \(removal.messageText).") }
         let (own, role) = (roleIndependentProblems, roleHealth)
         let all = own + [role.problem ?? (own.isEmpty ? roles.current.follower?.clusterProblem : nil)].compactMap { $0 }
         return all.isEmpty ? role : .problem(all.joined(separator: " "))
@@ -169,8 +178,8 @@ import Telemetry
     /// Each problem is written in whole sentences.
     private var roleIndependentProblems: [String] {
         let cluster: [String?] = [
-            node.members.duplicateClusterProblem, clients.sharedState.shortageMessage, node.database.driftMonitor.healthProblem,
-            node.splitClaimant.healthProblem, node.splitResponder.healthProblem, roles.leaderSearch.healthProblem,
+            membership.duplicateClusterProblem, clients.sharedState.shortageMessage, supervisor.driftMonitor.healthProblem,
+            node.splitClaimant.healthProblem, node.splitResponder.healthProblem, leaderSearch.healthProblem,
         ]
         let services: [String?] = [
             node.verifier.differencesMessage, context.certificateProblem, AuditLog.shared.writeFailure, AuditLog.slowQueryLog.writeFailure,
@@ -180,7 +189,7 @@ import Telemetry
             isFirstStartPending ? "The first-start scripts have not finished." : nil, diskWarning,
             isFailoverPaused ? "Automatic failover is paused: run .resume." : nil,
         ]
-        return (cluster + services + node.database.healthProblems + rest).compactMap { $0 }
+        return (cluster + services + supervisor.healthProblems + rest).compactMap { $0 }
     }
 
     /// Warns of low disk space. `roleHealth` reports a disk that is already full.
@@ -201,7 +210,7 @@ import Telemetry
                 : "There is no automatic failover: find out what blocks the database, and restart it."
             return .problem("This master is unhealthy: \(trouble.explanation). \(next)")
         }
-        guard let notReady = node.notReady else { return roles.current.activeRole?.health ?? .problem("Starting.") }
+        guard let notReady = supervisor.notReady else { return roles.current.activeRole?.health ?? .problem("Starting.") }
         // The role's health message may say what the node is waiting for.
         let detail = !roles.isMaster || context.commitsWaitForQuorum ? roles.current.activeRole?.health.text : nil
         return .problem(["Not serving: \(notReady.messageText).", detail].compactMap { $0 }.joined(separator: " "))
@@ -216,7 +225,7 @@ extension NodeReporter: MonitoredNode {
     var verificationMetrics: VerificationMetrics? { context.isWitness ? nil : node.verifier.metrics }
     var journal: JournalIndex? { roles.current.slave?.journal.index }
     var redundancy: Redundancy? { roles.isMaster ? Redundancy(roles.nodes(), heardWithinMs: settings.failover.electionTimeoutMs) : nil }
-    func storePauseState(pausedFor master: NodeID?) -> Bool { node.admin.failoverPause.store(pausedFor: master) }
+    func storePauseState(pausedFor master: NodeID?) -> Bool { failoverPause.store(pausedFor: master) }
 
     var report: NodeReport {
         let (own, isRemoved, probe) = (roles.nodes().first { $0.id == context.id }, context.directory.state.isRemoved, context.probe)
@@ -225,7 +234,7 @@ extension NodeReporter: MonitoredNode {
         (report.id, report.epoch, report.role) = (Int(context.id.rawValue), Int(clamping: elections.epoch.rawValue), roles.reportedRole)
         report.state = context.isStopping ? .stopping : isRemoved ? .removed : probe.healthProblem?.memberState ?? own?.state ?? .starting
         let health = self.health
-        (report.version, report.databaseVersion) = ("\(DDBVersion.text) (\(buildCommit))", node.database.version == "-" ? "" : node.database.version)
+        (report.version, report.databaseVersion) = ("\(DDBVersion.text) (\(buildCommit))", supervisor.version == "-" ? "" : supervisor.version)
         (report.diskFreeBytes, report.diskSizeBytes) = (
             probe.diskSpace.map { Int(clamping: $0.freeBytes) }, probe.diskSpace.map { Int(clamping: $0.sizeBytes) }
         )
@@ -236,7 +245,7 @@ extension NodeReporter: MonitoredNode {
             mysqlAddress.map(replacingWildcardHost) ?? "", httpAddress.map { "\(scheme)://\(replacingWildcardHost($0))/" } ?? ""
         )
         (report.isDatabaseHealthy, report.databaseUnresponsiveMs) = (context.database.isUp && probe.healthProblem == nil, probe.unansweredPingMs)
-        report.isServing = node.database.isServing && !isRemoved && !context.isStopping && (context.isWitness || report.isDatabaseHealthy)
+        report.isServing = supervisor.isServing && !isRemoved && !context.isStopping && (context.isWitness || report.isDatabaseHealthy)
         if isFirstStartPending { report.isServing = false }
         report.acceptsWrites = roles.isMaster && report.isServing && roles.current.activeRole?.writeRefusal == nil
         if report.acceptsWrites, let refusal = node.importKeeper.writeRefusal {

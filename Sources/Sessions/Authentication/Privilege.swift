@@ -30,7 +30,7 @@ package enum Privilege {
         }
         guard let account = client.account else { return done(nil) }
         // The server allows every SET on a connection whose password has expired, so such a connection cannot run the probe.
-        if let connection = client.boundConnection, !connection.isPasswordExpired { return check(client, account.user, on: connection, done) }
+        if let connection = client.boundConnection, !connection.login.isPasswordExpired { return check(client, account.user, on: connection, done) }
         authenticator.query(probeSQL, as: account) { result in
             guard client.isConnected else { return }
             switch result {

@@ -9,11 +9,9 @@ package struct ReadPolicy {
         let roleChangeCount: Int
     }
 
-    package var consistency = ReadConsistency.session
-    package var maxStalenessMs: Int?
+    package internal(set) var consistency = ReadConsistency.session
+    package internal(set) var maxStalenessMs: Int?
     private var confirmation: LeadershipConfirmation?
-
-    package init() {}
 
     mutating func recordConfirmation(_ position: Position, lastRequest: UInt64, roleChanges: Int) {
         confirmation = LeadershipConfirmation(position: position, lastRequestNumber: lastRequest, roleChangeCount: roleChanges)

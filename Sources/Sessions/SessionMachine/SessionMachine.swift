@@ -93,12 +93,16 @@ package struct SessionMachine {
     private static let releasedCommitWaitMs = 1000
 
     package var state: SessionState
-    package var readPolicy = ReadPolicy()
+    package internal(set) var readPolicy = ReadPolicy()
     private var phase = Phase.idle
     private var request = Request()
     private var killedRequestNumber: UInt64?
 
     package init(roleChanges: Int) { state = SessionState(roleChanges: roleChanges) }
+
+    package mutating func consistencyChosen(_ level: ReadConsistency) { readPolicy.consistency = level }
+    package mutating func maxStalenessChosen(milliseconds: Int?) { readPolicy.maxStalenessMs = milliseconds }
+    package mutating func resetReadPolicy() { readPolicy = ReadPolicy() }
 
     /// Whether the current statement may write on this node, so that a change of master would interrupt it.
     package var isWriting: Bool { request.mayWrite }

@@ -61,7 +61,9 @@ package final class ClientSession: IterationEndWork {
         return inPlace(&scope.state) { $0.lexicalModes(local: local).primary }
     }
     /// The database's hash of the password that the client logged in with, if it is known.
-    package var verifiedCredential: [UInt8]? { identity.account?.passwordHash.map(Digests.sha1) ?? identity.boundConnection?.verifiedCredential }
+    package var verifiedCredential: [UInt8]? {
+        identity.account?.passwordHash.map(Digests.sha1) ?? identity.boundConnection?.login.verifiedCredential
+    }
     var isDriver: Bool { scope.state.isDriverClient }
     var isIdle: Bool { unansweredRequestCount == 0 && pipeline.isEmpty }
 
@@ -71,12 +73,12 @@ package final class ClientSession: IterationEndWork {
     }
 
     /// Makes this a session of the master port.
-    package func bindToMaster() { scope.state.isBoundToMaster = true }
+    package func bindToMaster() { scope.state.portChosen(isMasterPort: true) }
 
     /// Whether it is a session of the master port, and another node is master.
     package var isRemote: Bool { scope.state.isBoundToMaster && environment.role == .slave }
 
-    package func allowMultipleStatements(_ isAllowed: Bool) { scope.state.allowsMultipleStatements = isAllowed }
+    package func allowMultipleStatements(_ isAllowed: Bool) { scope.state.multipleStatementsChosen(isAllowed) }
 
     // MARK: Events from the front end
 
@@ -228,12 +230,13 @@ package final class ClientSession: IterationEndWork {
             SessionCommands(scope: scope, statementDriver: statementDriver, session: self).perform(command)
         case .begin(let options, let isDriver):
             scope.state.sessionBegan(options, isDriver: isDriver, environment.conditions)
-            scope.state.usesTLS = identity.negotiatedTLS != nil
+            scope.state.transportNegotiated(usesTLS: identity.negotiatedTLS != nil)
             answer([])
         case .identity(let forwarded):
             guard scope.state.isForwarded else { return answer(ReplyError(.badRequest, "only another node may send this request")) }
-            (scope.forwardedIdentity, scope.state.isBoundToMaster) = (forwarded, forwarded.isBoundToMaster)
-            scope.localState.lastInsertID = forwarded.lastInsertID
+            scope.forwardedIdentity = forwarded
+            scope.state.portChosen(isMasterPort: forwarded.isBoundToMaster)
+            scope.localState.insertIDReported(forwarded.lastInsertID)
             if forwarded.mayHaveLostSequenceValues {
                 scope.localState.sequenceValues.recordPossibleDraw(at: .anotherNode)
                 scope.localState.sequenceValues.masterChanged()
@@ -305,8 +308,7 @@ package final class ClientSession: IterationEndWork {
     }
     func closeMasterConnection() { statementDriver.forwardingExecutor?.abandonConnectionIfAny(reason: "this node was removed from the cluster") }
 
-    /// An existing session keeps its `sql_mode` when the default for new ones changes.
-    func preserveSQLMode(sqlMode: String) { if scope.state.loginOptions.sqlMode == nil { scope.state.loginOptions.sqlMode = sqlMode } }
+    func preserveSQLMode(sqlMode: String) { scope.state.defaultSQLModeChanged(from: sqlMode) }
 
     /// Returns the work that a switchover would break off, or nil if there is none.
     ///
@@ -317,14 +319,14 @@ package final class ClientSession: IterationEndWork {
         let (connection, isReplayable) = (statementDriver.localExecutor.connection, statementDriver.replayer.canSurviveSwitchover)
         if carriesVariables(graceMs: idleMs) { return ActiveWork(connectionID: connection.currentConnection?.connectionID ?? 0, isReplayable: true) }
         if holdsReplayable, isReplayable {
-            scope.state.isHeldForSwitchover = true
+            scope.state.holdForSwitchover()
             return nil
         }
         // The statement that was running when the session was held has left a transaction, which the session must be able to end.
-        if scope.localState.inTransaction { scope.state.isHeldForSwitchover = false }
+        if scope.localState.inTransaction { scope.state.releaseSwitchoverHold() }
         var isActive: Bool { scope.machine.isWriting || scope.localState.inTransaction && connection.currentConnection?.isOpen == true }
         if isActive, isIdle, !isReplayable, EventLoop.nowMs() - lastActiveAtMs >= idleMs, !scope.localState.hasWritten,
-            connection.pinnedConnection?.needsReset == false
+            connection.pinnedConnection?.residue.needsReset == false
         {
             connection.pinnedConnection?.close()
         }

@@ -42,17 +42,17 @@ struct SessionCommands {
         case .kill(let number, let isQuery): SessionKiller(scope: scope).kill(session: number, isQuery: isQuery, done: statementDriver.replyToKill)
         case .outcome(let id): findOutcome(of: id)
         case .id(let id):
-            scope.state.transactionIDs.nextID = id
+            scope.state.nextTransactionNamed(id)
             session.answer([.text("id", id.description)])
         case .consistency(let level):
-            scope.machine.readPolicy.consistency = level
+            scope.machine.consistencyChosen(level)
             session.answer([.text("consistency", level.rawValue)])
         case .maxStaleness(let milliseconds):
-            scope.machine.readPolicy.maxStalenessMs = milliseconds.map { Int(clamping: $0) }
+            scope.machine.maxStalenessChosen(milliseconds: milliseconds.map { Int(clamping: $0) })
             session.answer([.text("max_staleness_ms", milliseconds.map { "\($0)" } ?? "off")])
         case .reset:
             statementDriver.reset(keepsLogin: true)
-            scope.machine.readPolicy = ReadPolicy()
+            scope.machine.resetReadPolicy()
             session.answer([])
         }
     }

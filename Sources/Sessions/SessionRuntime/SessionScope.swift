@@ -6,7 +6,8 @@ import NodeCore
 import SessionMachine
 import StatementGate
 
-/// The parts of a session that its executors share. All session state is in `machine`, and changes only through its events.
+/// The parts of a session that its executors share. All session state is in `machine`. The executors read it and report events to it, but
+/// assign none of it.
 final class SessionScope {
     let environment: SessionEnvironment
     let identity: ClientIdentity

@@ -89,7 +89,7 @@ final class StatementDriver {
     }
 
     func submit(_ sql: [UInt8], _ form: StatementForm, number: UInt64, _ options: RunOptions) {
-        scope.state.lastPinnedValues = PinnedValues()
+        scope.state.statementSubmitted()
         if environment.role == .slave { environment.sharedState.hasRecentReaders.set(true) }
         scope.isReplaying = options.pinnedValues != nil
         let hasCursor =

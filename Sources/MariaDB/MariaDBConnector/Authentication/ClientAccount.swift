@@ -37,7 +37,7 @@ enum ClientAccount {
         connection.query("SHOW CREATE USER") { result in
             switch result {
             case .failure(let error) where error.number == mustChangePasswordCode && isVerifiedByNode(connection.target.account):
-                connection.isPasswordExpired = true
+                connection.login.isPasswordExpired = true
                 // An account with an expired password may only change that password.
                 done(.success(question.map { _ in error }))
             case .failure(let error): done(.failure(error))
@@ -51,9 +51,11 @@ enum ClientAccount {
                 }
                 // With skip_name_resolve, the server treats every client on its Unix socket as localhost.
                 if connection.target.account.clientHost != nil, user.hasSuffix("@localhost") { return done(.failure(localOnlyError)) }
-                connection.requiresOnlyPassword = requiresOnlyPassword(definition)
-                connection.recordPasswordHash(by: definition)
-                connection.verifiedCredential = NativePassword.publicKey(in: definition, plugin: connection.relayedExchange?.plugin)
+                connection.login.requiresOnlyPassword = requiresOnlyPassword(definition)
+                if let hash = connection.login.recoverPasswordHash(by: definition) {
+                    connection.target.account = connection.target.account.with(passwordHash: hash)
+                }
+                connection.login.verifiedCredential = NativePassword.publicKey(in: definition, plugin: connection.login.relayedExchange?.plugin)
                 runPrivilegeCheck(question, connection, done)
             }
         }

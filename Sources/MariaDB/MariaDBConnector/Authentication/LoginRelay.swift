@@ -80,21 +80,3 @@ struct RelayedExchange {
     var salt: [UInt8] = []
     var clientResponse: [UInt8] = []
 }
-
-extension MariaDBConnection {
-    /// Recovers the password's SHA-1 from a relayed login and the account's `CREATE USER`, if possible, so that the pool can open more
-    /// connections.
-    func recordPasswordHash(by definition: String) {
-        guard let shown = relayedExchange, shown.plugin == NativePassword.plugin else { return }
-        let hashes = NativePassword.storedHashes(in: definition)
-        let hash =
-            shown.clientResponse.isEmpty
-            ? [] : hashes.lazy.compactMap { NativePassword.recoverPasswordSHA1(shown.clientResponse, salt: shown.salt, hash: $0) }.first
-        guard let hash else { return }
-        target.account = target.account.with(passwordHash: hash)
-        relayedExchange = nil
-    }
-
-    /// Whether the pool is unable to open another connection like this one.
-    package var isIrreplaceable: Bool { relayedExchange != nil || isPasswordExpired }
-}

@@ -57,7 +57,7 @@ final class LaneGroup {
     private func leastBusyLane() -> Lane? {
         var found: Lane?
         var seen = 0
-        for lane in lanes where lane.connection.isOpen && !lane.connection.needsReset {
+        for lane in lanes where lane.connection.isOpen && !lane.connection.residue.needsReset {
             if seen == limits.preferredLaneCount, let found, found.connection.inFlightCount < limits.crowdedInFlightCount { return found }
             seen += 1
             let load = lane.connection.inFlightCount
@@ -111,7 +111,7 @@ final class LaneGroup {
     }
 
     private func resetIfTainted(_ connection: MariaDBConnection) {
-        guard connection.needsReset else { return selectDatabase(connection) }
+        guard connection.residue.needsReset else { return selectDatabase(connection) }
         connection.resetSession { [self] result in
             switch result {
             case .success: selectDatabase(connection)
@@ -123,7 +123,7 @@ final class LaneGroup {
     }
 
     private func selectDatabase(_ connection: MariaDBConnection) {
-        guard let database, connection.database != database else { return addLane(connection) }
+        guard let database, connection.session.database != database else { return addLane(connection) }
         connection.query(SQLText.useStatement(database)) { [self] result in
             switch result {
             case .success: addLane(connection)
@@ -137,7 +137,7 @@ final class LaneGroup {
     private func addLane(_ connection: MariaDBConnection) {
         isOpeningLane = false
         // The connection's next user must not inherit anything from the previous session.
-        connection.lastSessionID = 0
+        connection.residue.lastSessionID = 0
         let lane = Lane(connection)
         connection.onLostWhileIdle = { [weak self, weak lane] in if let lane { self?.removeLostLane(lane) } }
         lanes.append(lane)
@@ -180,7 +180,7 @@ final class LaneGroup {
             lane.wasBusyAtTick = isBusy
             lane.completedCountAtTick = lane.completedCount
         }
-        releaseIdleLanes { !$0.connection.isOpen || $0.connection.needsReset }
+        releaseIdleLanes { !$0.connection.isOpen || $0.connection.residue.needsReset }
         lanes.removeAll { $0.isStalled }
         let over = stalledLanes.filter { $0.connection.inFlightCount == 0 }
         stalledLanes.removeAll { $0.connection.inFlightCount == 0 }
@@ -225,7 +225,7 @@ final class LaneGroup {
 
     /// Releases the lanes that were not used since the last call. Returns true if the group is now empty.
     func releaseUnusedLanes() -> Bool {
-        releaseIdleLanes { !$0.wasUsedSinceTrim || $0.connection.needsReset }
+        releaseIdleLanes { !$0.wasUsedSinceTrim || $0.connection.residue.needsReset }
         for lane in lanes { lane.wasUsedSinceTrim = false }
         return lanes.isEmpty && stalledLanes.isEmpty && waitingJobs.isEmpty && !isOpeningLane && !isStallCheckScheduled
     }

@@ -51,7 +51,7 @@ package final class LaneJob: ResultSink {
 
     package func ended(_ summary: ResultEnd) {
         // The statement was not a plain read, so the connection can no longer serve as a lane.
-        if summary.hasSessionChanged || summary.position != nil { connection?.needsReset = true }
+        if summary.hasSessionChanged || summary.position != nil { connection?.residue.needsReset = true }
         let sink = sink
         if !summary.hasMoreResults { finishStatement() }
         sink.ended(summary)

@@ -48,21 +48,21 @@ extension ConnectionPool {
         MariaDBConnection.open(loop, target, relay: proof.relay) { [self] result in
             switch result {
             case .success(let connection):
-                connection.privilegeGeneration = age
+                connection.login.privilegeGeneration = age
                 reconnectBackoff.recordSuccess()
                 ClientAccount.check(connection, asking: proof.privilegeCheckSQL, isNodesUser: proof.relay?.isNodeSystemUser ?? false) {
                     [self] found in
                     // The check may have added the password hash to the account, which changes its key in the pool.
                     budget.adjustInUseCount(poolIndex, proof.account.withoutLoginOptions, -1)
                     use(connection)
-                    let kept = connection.isIrreplaceable ? connection : nil
+                    let kept = connection.login.isIrreplaceable ? connection : nil
                     if case .failure = found { discard(connection) } else if kept == nil { release(connection) }
                     // A check that the database did not finish says nothing about the password.
                     proof.done(
                         found.mapError { $0.isUnreachable ? .databaseDown($0) : .refused($0) }.map {
                             VerifiedLogin(
                                 account: connection.target.account, privilegeCheckError: $0, connection: kept,
-                                requiresOnlyPassword: connection.requiresOnlyPassword)
+                                requiresOnlyPassword: connection.login.requiresOnlyPassword)
                         })
                 }
             case .failure(let error):

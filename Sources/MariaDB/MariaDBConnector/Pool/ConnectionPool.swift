@@ -153,7 +153,7 @@ package final class ConnectionPool {
 
     /// Whether the connection was opened for the current endpoint, node role and privilege generation.
     package func isCurrent(_ connection: MariaDBConnection) -> Bool {
-        connection.isOpen && connection.privilegeGeneration == privilegeGeneration && connection.target.endpoint == target?.endpoint
+        connection.isOpen && connection.login.privilegeGeneration == privilegeGeneration && connection.target.endpoint == target?.endpoint
             && connection.target.setupStatements == target?.setupStatements
     }
 
@@ -202,9 +202,11 @@ package final class ConnectionPool {
 
     /// Resets the idle connections on which an ended session may have left state, so that leftovers such as a function's lock are released now.
     package func resetIdleConnections(leftBy session: UInt64) {
-        for connection in idleConnections.extractAll(where: { connection, _ in connection.needsReset && connection.lastSessionID == session }) {
+        for connection in idleConnections.extractAll(where: { connection, _ in
+            connection.residue.needsReset && connection.residue.lastSessionID == session
+        }) {
             connection.onLostWhileIdle = nil
-            connection.isReserved = false
+            connection.residue.isReserved = false
             use(connection)
             connection.resetSession { [weak self] result in
                 if case .success = result { self?.release(connection) } else { self?.discard(connection) }
@@ -221,7 +223,7 @@ package final class ConnectionPool {
 
     /// A connection cannot leave its default database, so a caller without a database needs a connection without one.
     private func matches(_ connection: MariaDBConnection, _ waiter: PoolWaiter, _ target: DatabaseTarget) -> Bool {
-        (waiter.account ?? target.account) == connection.target.account && (waiter.database != nil || connection.database == nil)
+        (waiter.account ?? target.account) == connection.target.account && (waiter.database != nil || connection.session.database == nil)
     }
 
     private func assign(_ connection: MariaDBConnection, to waiter: PoolWaiter) {
@@ -342,7 +344,7 @@ package final class ConnectionPool {
         if case .failure = result { budget.releaseSlot() }
         switch result {
         case .success(let connection):
-            connection.privilegeGeneration = age
+            connection.login.privilegeGeneration = age
             reconnectBackoff.recordSuccess()
             use(connection)
             addToPool(connection, isNew: true)

@@ -13,7 +13,7 @@ struct IdleConnections {
     var count: Int { entries.count }
 
     func hasRecentlyUsed(_ account: DatabaseAccount, in database: [UInt8], sinceMs: Int) -> Bool {
-        entries.contains { $0.idleSinceMs > sinceMs && $0.connection.target.account == account && $0.connection.database == database }
+        entries.contains { $0.idleSinceMs > sinceMs && $0.connection.target.account == account && $0.connection.session.database == database }
     }
 
     mutating func add(_ connection: MariaDBConnection) { entries.append(Entry(connection: connection, idleSinceMs: EventLoop.nowMs())) }
@@ -30,22 +30,23 @@ struct IdleConnections {
             // A session can run statements under two accounts, so its preferred connection may belong to the other account.
             entries.lastIndex {
                 $0.connection.connectionID == preferred && $0.connection.target.account == account
-                    && (database != nil || $0.connection.database == nil)
+                    && (database != nil || $0.connection.session.database == nil)
             }
             ?? entries.lastIndex {
-                $0.connection.target.account == account && $0.connection.database == database && !(sparing && $0.connection.isReserved)
+                $0.connection.target.account == account && $0.connection.session.database == database
+                    && !(sparing && $0.connection.residue.isReserved)
             }
             ?? entries.lastIndex {
-                $0.connection.target.account == account && (database != nil || $0.connection.database == nil)
-                    && !(sparing && $0.connection.isReserved)
+                $0.connection.target.account == account && (database != nil || $0.connection.session.database == nil)
+                    && !(sparing && $0.connection.residue.isReserved)
             }
         return index.map { entries.remove(at: $0).connection }
     }
 
     /// Clears the reservation and the last user of the connections that `session` used last, because that session has ended.
     func clearReservations(by session: UInt64) {
-        for entry in entries where entry.connection.lastSessionID == session {
-            (entry.connection.isReserved, entry.connection.lastSessionID) = (false, 0)
+        for entry in entries where entry.connection.residue.lastSessionID == session {
+            (entry.connection.residue.isReserved, entry.connection.residue.lastSessionID) = (false, 0)
         }
     }
 

@@ -16,21 +16,24 @@ import SessionRuntime
 import Slave
 import Telemetry
 
-/// Carries out every `AdminCommand`, and owns the operations that are in progress.
+/// Carries out every `AdminCommand`.
 @LoopActor final class ClusterAdmin: AdminHandler {
-    private(set) var switchover: Switchover? { didSet { node.clients.nodeChanged() } }
-    private(set) var promotion: ManualPromotion?
-    let failoverPause: FailoverPause
     private lazy var inspector = SingleFlight<Inspection>(context.loop, restMs: 100) { [context] in NodeInspector(context: context).run($0) }
-    private unowned let node: Node
+    private unowned let node: any NodeServices
+    private let database: DatabaseSupervisor
+    private let changes: MasterChanges
+    private let reporter: NodeReporter
     /// The running verifications, by client number.
     private var verifications: [UInt64: VerifyRun] = [:]
 
-    init(_ node: Node) { (self.node, failoverPause) = (node, FailoverPause(node)) }
+    init(_ node: any NodeServices, _ database: DatabaseSupervisor, _ changes: MasterChanges, _ reporter: NodeReporter) {
+        self.node = node
+        self.database = database
+        self.changes = changes
+        self.reporter = reporter
+    }
 
     private var context: NodeContext { node.context }
-
-    var isChangingMaster: Bool { switchover != nil || promotion != nil }
 
     var relay: CommandRelay { CommandRelay(context: context, elections: node.elections, handler: self) }
     private var tokens: TokenIssuer { TokenIssuer(context: context) }
@@ -38,7 +41,7 @@ import Telemetry
     func perform(_ command: AdminCommand, for sender: AdminSender, done: @escaping Done) {
         do throws(ReplyError) {
             switch command {
-            case .status: done(.success(.status(node.reporter.statusFields)))
+            case .status: done(.success(.status(reporter.statusFields)))
             case .nodes: done(.success(.nodes(node.roles.nodes(), replicas: node.clients.sharedState.replicas.sortedByServerID)))
             case .events:
                 done(
@@ -46,7 +49,7 @@ import Telemetry
                         .table(AdminTable(["time", "event", "details"], AuditLog.shared.recentEvents.map { [$0.time, $0.name, $0.detailsJSON] }))))
             case .digests: node.monitor.digestsFetcher.get { done(.success(.table(AdminTable(["node"] + DigestTable.columnNames, $0)))) }
             case .sessions: node.monitor.sessionsFetcher.get { done(.success(.table(AdminTable(["node"] + SessionRow.columnNames, $0)))) }
-            case .settings: done(.success(.table(node.database.clusterSettings.table)))
+            case .settings: done(.success(.table(database.clusterSettings.table)))
             case .verify(let scope): try verify(scope, client: sender.number, done: done)
             case .overview:
                 node.monitor.clusterSummaryFetcher.get { done(.success(.table(AdminTable(["node", "name", "value"], $0.overview.rows)))) }
@@ -56,17 +59,17 @@ import Telemetry
             case .listTokens: done(.success(try tokens.list()))
             case .revokeToken(let id): done(.success(try tokens.revoke(id)))
             case .redeemToken(let request):
-                let master = node.reporter.isFirstStartPending ? nil : node.roles.masterAddress
-                done(.success(try tokens.redeem(request, master: master, databaseVersion: node.database.version)))
+                let master = reporter.isFirstStartPending ? nil : node.roles.masterAddress
+                done(.success(try tokens.redeem(request, master: master, databaseVersion: database.version)))
             case .importing(let action, let message): try node.importKeeper.perform(action, message, done: done)
             case .backup(let action, let message): done(.success(.table(try node.backup.perform(action, message))))
             case .relayed(let id, let command): relay.send(command, to: id, for: sender, done: done)
             case .remove(let id): try remove(id, done: done)
             case .rebuild: done(.success(try rebuild()))
-            case .promote(let force): try promote(force: force, done: done)
-            case .switchover(let id): switchOver(to: id, done: done)
-            case .pause: failoverPause.setOnAllNodes(true, done: done)
-            case .resume: failoverPause.setOnAllNodes(false, done: done)
+            case .promote(let force): try changes.promote(force: force, done: done)
+            case .switchover(let id): changes.switchOver(to: id, done: done)
+            case .pause: changes.failoverPause.setOnAllNodes(true, done: done)
+            case .resume: changes.failoverPause.setOnAllNodes(false, done: done)
             case .acknowledge:
                 node.monitor.queryAllMembers(.acknowledge) { answers in
                     let cleared: [NodeID] = answers.filter { $0.rows?.isEmpty == false }.map(\.node)
@@ -108,7 +111,7 @@ import Telemetry
     private func remove(_ id: NodeID, done: @escaping Done) throws(ReplyError) {
         switch node.roles.current {
         case .master(let master): master.remove(id) { done($0.map { .removed(id, $0.address) }) }
-        case .slave, .witness: throw ReplyError(.notMaster, "only the master removes nodes; it is at \(node.masterDescription)")
+        case .slave, .witness: throw ReplyError(.notMaster, "only the master removes nodes; it is at \(node.roles.masterDescription)")
         case .none: throw .starting
         }
     }
@@ -123,41 +126,5 @@ import Telemetry
             throw ReplyError(.badRequest, "this node is master, and the others are rebuilt from it: run .switchover first, then .rebuild here")
         case .master, .none: throw ReplyError(.notReady, "this node is starting, or was just elected; see .status")
         }
-    }
-
-    private func promote(force: Bool, done: @escaping Done) throws(ReplyError) {
-        if node.roles.isMaster { throw ReplyError(.badRequest, "this node is master already") }
-        guard context.database.isPrivate else { throw ReplyError(.badRequest, "a node with an external database can't be made master") }
-        guard promotion == nil else { throw ReplyError(.notReady, "this node is being made master already") }
-        promotion = ManualPromotion(node, force: force) { [self] result in
-            promotion = nil
-            done(result)
-        }
-        promotion?.begin()
-    }
-
-    func switchOver(to id: NodeID?, done: @escaping Done) {
-        let target: Member
-        do throws(ReplyError) { target = try switchoverTarget(id) } catch { return done(.failure(error)) }
-        switchover = Switchover(node, to: target) { [self] result in
-            switchover = nil
-            done(result)
-        }
-        node.importKeeper.stopWorker()
-        node.verifier.endBackgroundWork()
-        switchover?.begin()
-    }
-
-    private func switchoverTarget(_ id: NodeID?) throws(ReplyError) -> Member {
-        guard let master = node.roles.current.master, node.roles.isMaster else {
-            let whereabouts = node.masterAddress.map { "it is at \($0)" } ?? node.reporter.noMasterReason
-            throw ReplyError(.notMaster, "only the master can switch over to another node; \(whereabouts)")
-        }
-        guard switchover == nil else { throw ReplyError(.notReady, "the master is being changed already") }
-        guard context.database.isPrivate else { throw ReplyError(.badRequest, "a master with an external database can't be changed by the node") }
-        guard context.membership.configuration.voters.count > 1 else {
-            throw ReplyError(.unknownNode, "there is no other voting node; .nodes lists them")
-        }
-        return try master.successor(id)
     }
 }

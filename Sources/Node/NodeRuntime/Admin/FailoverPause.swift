@@ -12,11 +12,13 @@ import SystemIO
 
 /// Implements `.pause` and `.resume`. A pause only stops nodes from campaigning, so no write is lost if nodes disagree about it.
 @LoopActor final class FailoverPause {
-    private unowned let node: Node
+    private unowned let node: any NodeServices
     /// Nil if the pause began before this process did.
     private var pausedSinceMs: Int?
 
-    init(_ node: Node) { self.node = node }
+    init(_ node: any NodeServices) {
+        self.node = node
+    }
 
     private var context: NodeContext { node.context }
 
@@ -24,7 +26,7 @@ import SystemIO
 
     func setOnAllNodes(_ pauses: Bool, done: @escaping AdminHandler.Done) {
         let leader = node.elections.leader
-        if pauses, leader == nil { return done(.failure(ReplyError(.notReady, "failover was not paused: \(node.reporter.noMasterReason)"))) }
+        if pauses, leader == nil { return done(.failure(ReplyError(.notReady, "failover was not paused: \(node.roles.noMasterReason)"))) }
         node.monitor.queryAllMembers(.pause(pauses ? leader : nil)) { answers in
             let missed = answers.filter { $0.rows == nil }.map { "node \($0.node)" }.joined(separator: ", ")
             guard !missed.isEmpty else { return done(.success(.failoverPaused(pauses))) }

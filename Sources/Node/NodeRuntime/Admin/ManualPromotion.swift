@@ -27,16 +27,17 @@ import SystemIO
     private static let logUnknownError = ReplyError(.notReady, "this node's log is not known yet; try again")
 
     let isForced: Bool
-    /// Whether every other member has answered or failed to. From then on this node may campaign, even without automatic failover.
-    private(set) var hasPolledPeers = false
-    private unowned let node: Node
+    private unowned let node: any NodeServices
+    private let members: MembershipKeeper
     private var done: AdminHandler.Done?
     private var peerStatuses: [PeerStatus] = []
     private var deadlineMs = 0
     private var absentVoters: AdminResult.AbsentVoters?
 
-    init(_ node: Node, force: Bool, done: @escaping AdminHandler.Done) {
-        (self.node, isForced) = (node, force)
+    init(_ node: any NodeServices, _ members: MembershipKeeper, force: Bool, done: @escaping AdminHandler.Done) {
+        self.node = node
+        self.members = members
+        isForced = force
         self.done = done
     }
 
@@ -47,7 +48,7 @@ import SystemIO
     private var logEndText: String { logEnd?.description ?? "-" }
 
     func begin() {
-        let others = node.members.otherMembers
+        let others = members.otherMembers
         guard !others.isEmpty else { return decidePromotion() }
         var left = others.count
         for other in others {
@@ -60,7 +61,7 @@ import SystemIO
     }
 
     private func decidePromotion() {
-        hasPolledPeers = true
+        node.roles.promotion?.hasPolledPeers = true
         // The new epoch must be later than any that a reachable node knows.
         for standing in peerStatuses { elections.observeEpoch(standing.epoch) }
         let copies = context.settings.replication.acks.requiredCopies(voters: configuration.dataVoters.count)
@@ -117,7 +118,7 @@ import SystemIO
                 try CutOffAlarm(context).raise(after: end, why: "a disk lost them, and an operator forced a promotion without them")
             }
             if !isSafe { try node.backup.prepareForcedPromotion() }
-            try node.members.store(forced)
+            try members.store(forced)
             try context.directory.store(gaveWay: false)
         } catch {
             return finish(.failure(ReplyError(.notReady, "the list of members could not be stored (\(error)), so nothing was changed")))

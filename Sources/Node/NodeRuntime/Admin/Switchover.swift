@@ -23,7 +23,8 @@ import SessionRuntime
     /// Open transactions get this time to end. Then those that can be replayed move to the new master, and idle readers are ended.
     private static let graceMs = 1000
 
-    private unowned let node: Node
+    private unowned let node: any NodeServices
+    private let database: DatabaseSupervisor
     private let target: Member
     private let startedAtMs = EventLoop.nowMs()
     private let timeoutMs: Int
@@ -34,8 +35,10 @@ import SessionRuntime
     /// Transactions are stopped only if all can be replayed, because any other might wait for their locks.
     private var holdsReplayable = false
 
-    init(_ node: Node, to target: Member, done: @escaping AdminHandler.Done) {
-        (self.node, self.target) = (node, target)
+    init(_ node: any NodeServices, _ database: DatabaseSupervisor, to target: Member, done: @escaping AdminHandler.Done) {
+        self.node = node
+        self.database = database
+        self.target = target
         self.done = done
         // Delayed statements time out after `failover.clientWaitMs`. Use half of that here, and leave half for the new master's takeover.
         timeoutMs = max(500, node.context.settings.failover.clientWaitForMasterMs / 2)
@@ -54,8 +57,8 @@ import SessionRuntime
         guard done != nil else { return }
         // An election that has begun cannot be taken back, so it gets more time.
         guard elapsedMs < (hasHandedOver ? timeoutMs * 3 / 2 : timeoutMs) else { return timedOut() }
-        if let trouble = node.roles.current.master?.applyFailureReason(of: target.id) {
-            return finish(.failure(MasterRole.applyFailedError(target.id, trouble)))
+        if let error = node.roles.current.master?.candidates.applyFailure(of: target.id) {
+            return finish(.failure(error))
         }
         // Each client event loop has begun to delay new writes before it answers this request, so no write is missed.
         let graceMs = min(Self.graceMs, timeoutMs / 2)
@@ -63,7 +66,7 @@ import SessionRuntime
             guard done != nil else { return }
             activeConnectionIDs = found.map(\.connectionID)
             if elapsedMs >= graceMs, found.allSatisfy(\.isReplayable) { holdsReplayable = true }
-            let isNodeWriting = node.database.memoryTables.isRewriting || node.database.clusterSettings.isBusy
+            let isNodeWriting = database.memoryTables.isRewriting || database.clusterSettings.isBusy
             if isOfferDue, activeConnectionIDs.isEmpty, !isNodeWriting, node.roles.current.master?.isFullyCaughtUp(target.id) == true {
                 lastOfferMs = elapsedMs
                 node.elections.handOver(to: target.id, waitedMs: elapsedMs, trouble: node.context.probe.healthProblem?.explanation)

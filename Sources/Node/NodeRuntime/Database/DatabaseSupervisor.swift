@@ -23,13 +23,15 @@ import SessionRuntime
     private(set) lazy var memoryTables = MemoryTables(context.loop, log: context.log) { [unowned self] in
         node.roles.isMaster && isServing && !context.isStopping
     } isChangingMaster: { [unowned self] in
-        node.admin.isChangingMaster
+        node.roles.isChangingMaster
     }
     private(set) lazy var clusterSettings = ClusterSettingsKeeper(context, delegate: self)
-    let driftMonitor: DatabaseWatch
+    private(set) lazy var driftMonitor: DatabaseWatch = DatabaseWatch(node, self)
     private let tableCheck: TableCheck
-    private unowned let node: Node
+    private unowned let node: any NodeServices
     private let context: NodeContext
+    private let onHalted: () -> Void
+    private let onStopped: () -> Void
     /// The error for clients' statements. Nil while they can run.
     private var blockingError: ReplyError? = .starting {
         didSet {
@@ -43,10 +45,12 @@ import SessionRuntime
     private var retryTimer: TimerID?
     private var preparationCount: Int = 0
 
-    init(_ node: Node) {
-        (self.node, context, driftMonitor, tableCheck) = (
-            node, node.context, DatabaseWatch(node), TableCheck(node.context.loop, log: node.context.log)
-        )
+    init(_ node: any NodeServices, onHalted: @escaping () -> Void, onStopped: @escaping () -> Void) {
+        self.node = node
+        self.onHalted = onHalted
+        self.onStopped = onStopped
+        context = node.context
+        tableCheck = TableCheck(node.context.loop, log: node.context.log)
     }
 
     private var database: LocalDatabase { context.database }
@@ -101,10 +105,10 @@ import SessionRuntime
             node.roles.current.activeRole?.databaseIsDown()
             connect(to: nil)
         case .failed(let reason): if node.roles.current.activeRole?.databaseFailed(reason) != true { node.fail(reason) }
-        case .halted: node.roles.databaseHalted()
+        case .halted: onHalted()
         case .stopped:
             context.replicationLog.syncBinlog()
-            node.databaseStopped()
+            onStopped()
         }
     }
 
@@ -132,7 +136,7 @@ import SessionRuntime
 
     func stop(killing: Bool) {
         connect(to: nil)
-        if let server = database.server { server.stop(killing: killing) } else { node.databaseStopped() }
+        if let server = database.server { server.stop(killing: killing) } else { onStopped() }
     }
 
     // MARK: Preparation
@@ -277,7 +281,7 @@ extension DatabaseSupervisor: ClusterSettingsDelegate {
     var settingsDuty: ClusterSettingsKeeper.Duty {
         guard isServing, !context.isStopping else { return .none }
         guard node.roles.isMaster else { return .slave }
-        return node.admin.isChangingMaster || node.roles.current.activeRole?.writeRefusal != nil ? .pausedMaster : .master
+        return node.roles.isChangingMaster || node.roles.current.activeRole?.writeRefusal != nil ? .pausedMaster : .master
     }
 
     /// Gives all sessions the current global values. A session on a slave would otherwise read and write under different ones.

@@ -18,7 +18,8 @@ import Slave
 
     /// The number of checks that had to correct something.
     private(set) var correctionCount = 0
-    private unowned let node: Node
+    private unowned let node: any NodeServices
+    private unowned let supervisor: DatabaseSupervisor
     /// The fingerprint of the node's accounts as the server created them.
     private var accountsFingerprint: String?
     /// The result of the last comparison with `accountsFingerprint`, and the number of privilege changes at that time.
@@ -31,7 +32,10 @@ import Slave
     /// The reason why the accounts could not be read.
     private var accountsError: String?
 
-    init(_ node: Node) { self.node = node }
+    init(_ node: any NodeServices, _ supervisor: DatabaseSupervisor) {
+        self.node = node
+        self.supervisor = supervisor
+    }
 
     private var database: LocalDatabase { node.context.database }
     private var log: NodeLog { node.context.log }
@@ -47,7 +51,7 @@ import Slave
 
     /// The settings that the database must have now. Nil while the node itself is changing them.
     private var required: RequiredSettings? {
-        guard node.database.isServing, !node.roles.isFencingDatabase, !node.context.isStopping, !node.admin.isChangingMaster, database.isUp else {
+        guard supervisor.isServing, !node.roles.isFencingDatabase, !node.context.isStopping, !node.roles.isChangingMaster, database.isUp else {
             return nil
         }
         var required = RequiredSettings(
@@ -156,7 +160,7 @@ import Slave
         }
         if unmet.contains(where: \.affectsCommitGate) { node.roles.current.master?.commitGate.reconfigureDatabase() }
         // Connections that were opened while a setting was wrong have inherited the wrong value.
-        node.database.renewClientConnections()
+        supervisor.renewClientConnections()
     }
 
     /// Tries to repair the node's accounts in place. If they still differ from their fingerprint, it recreates them.
@@ -171,7 +175,7 @@ import Slave
                 guard case .success(let found) = result else { return }
                 if !replacing, found != accountsFingerprint { return restoreAccounts(replacing: true) }
                 (accountsFingerprint, lastComparison) = (found, nil)
-                node.database.renewClientConnections()
+                supervisor.renewClientConnections()
             }
         }
     }

@@ -20,7 +20,8 @@ import TableChecksums
     private static let idleMsMax = 300_000
     private static let tickMs = 5000
 
-    private let node: Node
+    private let node: any NodeServices
+    private let service: PeerService
     private let channel: Channel
     private var rpcMachine: RPCServerMachine
     private var frameReader = FrameReader()
@@ -28,8 +29,9 @@ import TableChecksums
     private var snapshotSender: SnapshotSender?
     private(set) var isAuthenticated = false
 
-    init(_ node: Node, _ channel: Channel) throws(Digests.RandomSourceError) {
+    init(_ node: any NodeServices, _ service: PeerService, _ channel: Channel) throws(Digests.RandomSourceError) {
         self.node = node
+        self.service = service
         self.channel = channel
         rpcMachine = RPCServerMachine(
             node.context.linkIdentity(over: channel), own: node.context.id, epoch: node.elections.epoch, nonce: try Digests.randomBytes(32),
@@ -40,7 +42,7 @@ import TableChecksums
     func begin(rest: [UInt8]) {
 
         guard node.context.meetsTLSRequirement(channel) else { return perform(rpcMachine.refuse(.tlsRequired)) }
-        node.preAuthLimiter.register(self, of: PeerHost(of: channel.descriptor), slotsMax: PreAuthConnectionLimiter.unauthenticatedLinksMax) {
+        service.unauthenticated.register(self, of: PeerHost(of: channel.descriptor), slotsMax: PreAuthConnectionLimiter.unauthenticatedLinksMax) {
             [weak self] _ in self?.channel.close()
         }
         perform(rpcMachine.initialActions)
@@ -71,14 +73,14 @@ import TableChecksums
             case .send(let frame):
                 if case .welcome = frame {
                     isAuthenticated = true
-                    node.preAuthLimiter.unregister(self)
+                    service.unauthenticated.unregister(self)
                     if let peer = rpcMachine.clientHello { node.elections.recordPeerAddress(peer) }
                 }
                 channel.write { frame.encode(into: &$0) }
             case .executeRequest(let fields): answer(fields)
             case .sendSnapshot(let kind): sendSnapshot(kind)
             case .close(let refusal):
-                if refusal.reason == .idTaken, let peer = rpcMachine.clientHello { node.members.foundExistingCluster(of: peer) }
+                if refusal.reason == .idTaken, let peer = rpcMachine.clientHello { service.members.foundExistingCluster(of: peer) }
                 let peer = rpcMachine.clientHello.map { "\($0.id)@\($0.address)" } ?? "unknown at \(PeerHost(of: channel.descriptor))"
                 node.context.log.warning("a peer's connection ended", ["peer": peer, "why": refusal.explanation])
                 channel.closeWhenSent()
@@ -106,7 +108,7 @@ import TableChecksums
             node.monitor.handleRequest(request, of: "\(peer.id)") { [weak self] in self?.sendReply($0.map { .response($0) } ?? .requestFailed([])) }
         case .admin(let line, let name):
             guard node.context.membership.configuration.members.contains(where: { $0.uuid == peer.uuid }) else { return sendReply(unknown) }
-            node.admin.relay.serve(line, of: "\(name.prefix(200)), through node \(peer.id)") { [weak self] in self?.sendReply(.response($0)) }
+            service.admin.relay.serve(line, of: "\(name.prefix(200)), through node \(peer.id)") { [weak self] in self?.sendReply(.response($0)) }
         case .verify(let request): answer(request)
         }
     }
@@ -152,7 +154,7 @@ import TableChecksums
         snapshotSender?.close()
         node.verifier.release(worker)
         worker = nil
-        node.peers.removeServer(self)
+        service.removeServer(self)
     }
 
     func close() { channel.close() }

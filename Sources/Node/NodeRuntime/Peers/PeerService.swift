@@ -17,11 +17,16 @@ import TextFrontEnd
 
     /// The connections whose peer has not authenticated yet.
     let unauthenticated: PreAuthConnectionLimiter
-    private unowned let node: Node
+    private unowned let node: any NodeServices
+    let members: MembershipKeeper
+    let admin: ClusterAdmin
     private var servers: [ObjectIdentifier: PeerServer] = [:]
 
-    init(_ node: Node) {
-        (self.node, unauthenticated) = (node, PreAuthConnectionLimiter(node.context.loop, milliseconds: PreAuthConnectionLimiter.authTimeoutMs))
+    init(_ node: any NodeServices, _ members: MembershipKeeper, _ admin: ClusterAdmin) {
+        self.node = node
+        self.members = members
+        self.admin = admin
+        unauthenticated = PreAuthConnectionLimiter(node.context.loop, milliseconds: PreAuthConnectionLimiter.authTimeoutMs)
     }
 
     private var context: NodeContext { node.context }
@@ -42,7 +47,7 @@ import TextFrontEnd
             return channel.close()
         }
         do {
-            let server = try PeerServer(node, channel)
+            let server = try PeerServer(node, self, channel)
             servers[ObjectIdentifier(server)] = server
             channel.replaceHandler(to: server)
             server.begin(rest: rest)

@@ -15,18 +15,26 @@ import Slave
     /// The search begins after this delay, because an election may be under way.
     private static let searchDelayMs = 1000
 
-    private unowned let node: Node
+    private unowned let node: any NodeServices
+    private let members: MembershipKeeper
     private var disconnectedSinceMs: Int?
     /// A summary of the last answers, if none came from a leader.
     private var lastAnswers: String?
 
-    init(_ node: Node) { self.node = node }
+    init(_ node: any NodeServices, _ members: MembershipKeeper) {
+        self.node = node
+        self.members = members
+    }
 
     private var context: NodeContext { node.context }
 
     func tick() {
-        guard let link = node.roles.leaderLink, !link.isJoined, !context.isStopping else { return (disconnectedSinceMs, lastAnswers) = (nil, nil) }
-        let (since, others) = (disconnectedSinceMs ?? EventLoop.nowMs(), node.members.otherMembers)
+        guard let link = node.roles.leaderLink, !link.isJoined, !context.isStopping else {
+            disconnectedSinceMs = nil
+            lastAnswers = nil
+            return
+        }
+        let (since, others) = (disconnectedSinceMs ?? EventLoop.nowMs(), members.otherMembers)
         disconnectedSinceMs = since
         guard EventLoop.nowMs() - since >= Self.searchDelayMs, !others.isEmpty else { return }
         var answers: [NodeID: PeerStatus?] = [:]
@@ -41,7 +49,7 @@ import Slave
 
     /// A follower of a forced master gives way when it learns that a node of its side has done so.
     private func adopt(_ members: String, of id: NodeID, undone: WriterID?) {
-        guard let undone, undone == context.splitSide.split?.id else { return node.members.install(members, isFromMaster: false) }
+        guard let undone, undone == context.splitSide.split?.id else { return self.members.install(members, isFromMaster: false) }
         if let list = Membership.parse(members) { node.splitParty.giveWay(to: id, list: list, losingWritesAfter: nil) }
     }
 

@@ -18,10 +18,18 @@ import SystemIO
     private(set) var duplicateClusterProblem: String?
     /// Whether the node started as master on an empty data directory.
     private var isBootstrapNode = false
-    private unowned let node: Node
+    private unowned let node: any NodeServices
+    private let database: DatabaseSupervisor
     private let context: NodeContext
+    /// Connects to the leader again.
+    private let reconnect: (NodeID) -> Void
 
-    init(_ node: Node) { (self.node, context) = (node, node.context) }
+    init(_ node: any NodeServices, _ database: DatabaseSupervisor, reconnect: @escaping (NodeID) -> Void) {
+        self.node = node
+        self.database = database
+        self.reconnect = reconnect
+        context = node.context
+    }
 
     private var directory: NodeDirectory { context.directory }
     private var log: NodeLog { context.log }
@@ -69,7 +77,7 @@ import SystemIO
             recordListExists()
             // The new list may contain the leader's address, so try to connect again.
             if let leader = node.elections.leader, leader != context.id, node.roles.leaderLink?.isJoined == false {
-                node.roles.follow(leader, node.elections.epoch)
+                reconnect(leader)
             }
         }
     }
@@ -124,7 +132,7 @@ import SystemIO
             node \(peer.id) at \(peer.address) says so
             """
         // A node that has just bootstrapped and has no writes yet exits, because that loses nothing.
-        guard !isBootstrapNode || node.database.hasServedClients && master.advertisedPosition > .start else {
+        guard !isBootstrapNode || database.hasServedClients && master.advertisedPosition > .start else {
             return node.fail(
                 """
                 \(finding). To join it as a new node, empty \(directory.path) and start as a slave: "role": "slave", "master": \

@@ -18,57 +18,42 @@ import Snapshots
 import SystemIO
 import Telemetry
 
-/// Owns the node's role: chooses it at startup, and changes it as the election decides.
+/// Chooses the node's role at startup, and changes it as the election decides.
 @LoopActor final class RoleController {
     /// A former role's object is kept alive this long, because its pending callbacks refer to it without retaining it.
     private static let formerRoleRetentionMs = 60_000
 
-    private(set) var current = NodeRole.none { didSet { node.clients.nodeChanged() } }
-    /// How often the node has become master or stopped being master.
-    private(set) var roleChangeCount = 0 { didSet { node.clients.nodeChanged() } }
-    /// Whether a former master's database is being killed, so that it can restart with a slave's settings.
-    private(set) var isFencingDatabase = false
-    let leaderSearch: LeaderSearch
-    let unhealthyHandover: UnhealthyMasterHandover
-    private unowned let node: Node
+    private unowned let node: any NodeServices & MasterDelegate & SlaveDelegate
     private let context: NodeContext
+    private let roles: RoleState
+    private let database: DatabaseSupervisor
+    private let members: MembershipKeeper
+    private let changes: MasterChanges
 
-    init(_ node: Node) {
-        (self.node, context, leaderSearch, unhealthyHandover) = (node, node.context, LeaderSearch(node), UnhealthyMasterHandover(node))
+    init(
+        _ node: any NodeServices & MasterDelegate & SlaveDelegate, _ database: DatabaseSupervisor, _ members: MembershipKeeper,
+        _ changes: MasterChanges
+    ) {
+        self.node = node
+        context = node.context
+        roles = node.roles
+        self.database = database
+        self.members = members
+        self.changes = changes
     }
 
+    private var current: NodeRole { roles.current }
     private var elections: ElectionDriver { node.elections }
     private var directory: NodeDirectory { context.directory }
     private var configuration: Configuration { context.membership.configuration }
-
-    /// Whether the node accepts writes as master.
-    var isMaster: Bool { current.statementRole == .master }
-    var leaderLink: LeaderLink? { current.follower?.link }
-
-    var reportedRole: ReportedRole {
-        if isMaster { return .master }
-        if context.isWitness { return .witness }
-        return current.master != nil || context.hasAutomaticFailover && elections.leader == nil ? .candidate : .slave
-    }
-
-    var masterAddress: NodeAddress? {
-        if isMaster { return NodeAddress(context.advertisedAddress) }
-        if let leader = elections.leader, leader != context.id, let member = configuration.member(leader) { return elections.address(of: member) }
-        return context.hasAutomaticFailover ? nil : leaderLink?.leaderAddress
-    }
-
-    /// The database's `server_id`. On a master it encodes the epoch and the node ID. On a slave it is a value that no logged transaction has.
-    var serverID: UInt32 {
-        (isMaster ? WriterID(epoch: elections.epoch, node: context.id)?.serverID : nil) ?? WriterID.nonMasterServerID(context.id)
-    }
 
     // MARK: Starting
 
     /// Begins the role that the node had last, or the configured one.
     func start() {
-        node.members.start()
+        members.start()
         if context.isWitness { return becomeWitness() }
-        guard node.database.createServer() else { return }
+        guard database.createServer() else { return }
         elections.start()
         guard mayLeadUnelected else {
             if directory.state.wasMaster, !context.hasAutomaticFailover {
@@ -84,9 +69,9 @@ import Telemetry
     private func becomeWitness() {
         elections.start()
         let witness = WitnessRole(node, master: context.settings.masterAddress)
-        current = .witness(witness)
+        roles.enter(.witness(witness))
         witness.begin()
-        node.database.unblockClients()
+        database.unblockClients()
     }
 
     /// Whether this node bootstraps the cluster, or was the master of a cluster without automatic failover.
@@ -108,7 +93,7 @@ import Telemetry
     }
 
     private func findLaterEpoch(_ done: @escaping @LoopActor (Bool) -> Void) {
-        let (others, before) = (node.members.otherMembers, elections.epoch)
+        let (others, before) = (members.otherMembers, elections.epoch)
         guard !others.isEmpty else { return done(false) }
         var (left, isExcluded) = (others.count, false)
         for other in others {
@@ -130,16 +115,16 @@ import Telemetry
         context.replicationLog.syncBinlog()
         guard let master = MasterRole(node, epoch: elections.epoch, takingOver: nil) else { return }
         elections.leadWithoutElection()
-        current = .master(master)
+        roles.enter(.master(master))
         master.begin()
         startMasterDatabase()
         context.neverRestartDatabase()
     }
 
-    private func startMasterDatabase() { context.database.server?.start(DatabaseServer.StartParameters(role: .master, serverID: serverID)) }
+    private func startMasterDatabase() { context.database.server?.start(DatabaseServer.StartParameters(role: .master, serverID: roles.serverID)) }
 
     private func becomeSlave() {
-        SlaveStartup(context: context, snapshots: node.snapshots, fail: node.fail) { [self] replica, divergence in
+        SlaveStartup(context: context, snapshots: node.snapshots, fail: { [node] in node.fail($0) }) { [self] replica, divergence in
             follow(replica)
             if let divergence { current.slave?.rebuildDivergedDatabase(divergence) }
         }.run()
@@ -149,9 +134,9 @@ import Telemetry
         guard !context.isStopping else { return }
         let leader = elections.leader.flatMap { configuration.member($0) }
         let slave = SlaveRole(node, replica, master: leader?.address ?? context.settings.masterAddress)
-        current = .slave(slave)
+        roles.enter(.slave(slave))
         slave.begin()
-        node.database.roleChanged()
+        database.roleChanged()
     }
 
     private func retainFormerRole(_ role: any ActiveRole) {
@@ -162,10 +147,10 @@ import Telemetry
 
     /// The takeover is complete, and the database accepts writes.
     func becameMaster() {
-        roleChangeCount += 1
+        roles.takeoverCompleted()
         // A former master may have reported a removal that no other node stored.
-        node.members.admittedByMaster()
-        node.database.openForClients()
+        members.admittedByMaster()
+        database.openForClients()
         node.clients.broadcast { $0.masterChanged() }
         if let change = elections.failoverTimer.masterChange(nowMs: EventLoop.nowMs()) {
             node.monitor.recordMasterChange(change, in: elections.epoch)
@@ -174,59 +159,26 @@ import Telemetry
 
     func databaseHalted() {
         guard !context.isStopping else { return }
-        if isFencingDatabase {
-            isFencingDatabase = false
+        if roles.isFencingDatabase {
+            roles.fencingEnded()
             return becomeSlave()
         }
         // Automatic failover had disabled restarts of the database. This node is still master, so no other node took over: restart it.
         if case .master = current { startMasterDatabase() }
     }
-
-    func caughtUpWithMaster() {
-        do throws(SystemError) { try directory.store(gaveWay: false) } catch {
-            context.log.warning("this node cannot store that it may vote again, and abstains until it can", ["error": "\(error)"])
-        }
-    }
 }
 
 extension RoleController: ElectionDelegate {
-    var voterState: VoterState? {
-        voterState(isAsked: node.admin.promotion?.hasPolledPeers == true || elections.isTransferUnfinished || mustLeadAgain)
-    }
-
-    /// Whether this node stepped down only to settle a split, or is the only voter after a forced promotion, so that no other node can lead.
-    private var mustLeadAgain: Bool { elections.isOutbidding || context.membership.list.split != nil && configuration.voters == [context.id] }
-
-    func voterState(isAsked: Bool) -> VoterState? {
-        if directory.state.yieldedToRival, node.admin.promotion?.isForced != true { return .yielded(configuration) }
-        switch current {
-        case .none: return nil
-        case .master(let master): return VoterState(logEnd: LogEnd(master.logEnd), configuration: configuration, isElectable: false)
-        case .witness(let witness):
-            return VoterState(logEnd: LogEnd(Position.start), configuration: configuration, isElectable: false, trusted: witness.inSyncNodes)
-        case .slave(let slave):
-            let replica = slave.replica
-            guard replica.isLogEndKnown else { return nil }
-            // A journal that has not been compared with the database yet may have to be reset, so the node should not campaign with it.
-            let fits = replica.isReconciled || replica.isAwaitingInDoubtOutcome || replica.databaseStartFailure != nil
-            // While failover is paused, only the master that it was paused for campaigns automatically.
-            let mayStand = context.clusterMayElect && directory.state.failoverPausedFor ?? context.id == context.id
-            let candidacy = Candidacy(
-                isWanted: mayStand || isAsked, hasConsistentLog: fits && slave.snapshot.hasConsistentLog, isStopping: context.isStopping)
-            return VoterState(
-                logEnd: LogEnd(replica.logEnd), acknowledged: slave.logLossMonitor.acknowledgedLogEnd, configuration: configuration,
-                isElectable: candidacy.isElectable, campaignsLast: slave.cannotServe,
-                onlyRelaysLog: context.settings.failover.mode == .manual && !isAsked)
-        }
-    }
+    var voterState: VoterState? { roles.voterState }
+    func voterState(isAsked: Bool) -> VoterState? { roles.voterState(isAsked: isAsked) }
 
     func epochBegan(_ epoch: Epoch) {
-        leaderLink?.epochBegan(epoch)
+        roles.leaderLink?.epochBegan(epoch)
         // The former master's scheduled verification may be holding this slave, which would delay a takeover.
         node.verifier.endBackgroundWork()
     }
 
-    func install(members text: String) { node.members.install(text, isFromMaster: false) }
+    func install(members text: String) { members.install(text, isFromMaster: false) }
     func storeInSyncRecord(_ record: InSyncRecord) -> InSyncRecord? {
         if case .witness(let witness) = current { witness.storeInSyncRecord(record) } else { nil }
     }
@@ -234,26 +186,26 @@ extension RoleController: ElectionDelegate {
     func startLeading(_ epoch: Epoch) {
         guard case .slave(let slave) = current else { return elections.resign(.stopping) }
         context.isRelayingLog = !elections.logRecipients.isEmpty
-        node.admin.failoverPause.masterChanged(to: context.id)
+        changes.failoverPause.masterChanged(to: context.id)
         slave.stop()
         retainFormerRole(slave)
         // Wait until all data from the previous master is written to the journal or dropped. Only then is the end of the log known.
         slave.journal.whenIdle { [self] in
             guard elections.isLeader, elections.epoch == epoch, current.slave === slave else { return }
             guard let master = MasterRole(node, epoch: epoch, takingOver: slave.replica) else { return elections.resign(.stopping) }
-            current = .master(master)
+            roles.enter(.master(master))
             master.begin()
-            node.database.roleChanged()
+            database.roleChanged()
         }
     }
 
     func follow(_ leader: NodeID?, _ epoch: Epoch) {
         node.clients.nodeChanged()
-        node.admin.switchover?.leaderChanged(to: leader)
+        changes.leaderChanged(to: leader)
         guard let leader else { return }
-        node.admin.failoverPause.masterChanged(to: leader)
+        changes.failoverPause.masterChanged(to: leader)
         // If the leader is not in the member list, its address is known only from an existing replication link.
-        if let member = configuration.member(leader) { leaderLink?.follow(elections.address(of: member), leader) }
+        if let member = configuration.member(leader) { roles.leaderLink?.follow(elections.address(of: member), leader) }
         if case .slave = current { node.clients.broadcast { $0.masterChanged() } }
     }
 
@@ -279,31 +231,15 @@ extension RoleController: ElectionDelegate {
 
     /// Kills the database, so that no commit that waits for a quorum can complete. The database then restarts with a slave's settings.
     private func fenceDatabase(_ why: StepDownReason) {
-        current = .none
-        roleChangeCount += 1
+        roles.fencingBegan()
         context.replicationLog.detachJournal()
-        node.database.disconnect(ReplyError(.notReady, "node \(context.id) is no longer master (\(why.reason)); try again shortly"))
+        database.disconnect(ReplyError(.notReady, "node \(context.id) is no longer master (\(why.reason)); try again shortly"))
         context.appliedPosition.reset()
         node.clients.broadcast { $0.masterChanged() }
-        isFencingDatabase = true
         // Publish now, so that sessions know the reason before their database connections break. The usual publication at the end of this
         // event loop iteration could be delayed by syncing the new epoch to disk.
         node.clients.publishNow()
         context.database.server?.halt(killing: true)
-    }
-}
-
-extension RoleController: VerifyDelegate, SnapshotDonor {
-    func nodes() -> [NodeStatus] { current.activeRole?.nodes() ?? [] }
-    var applyPause: (any ApplyPause)? { current.slave?.replica.applyHold }
-    var replicaToCopy: (any CopiedReplica)? { current.slave?.replica }
-
-    var snapshotRefusal: String? {
-        switch current {
-        case .slave(let slave): slave.snapshotRefusal
-        case .master: isMaster ? nil : "it was elected, and does not lead yet"
-        case .none, .witness: "it is starting"
-        }
     }
 }
 

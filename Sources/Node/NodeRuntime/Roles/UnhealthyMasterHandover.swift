@@ -14,14 +14,18 @@ import PeerTransport
 @LoopActor final class UnhealthyMasterHandover {
     private static let retryMs = 2000
 
-    private unowned let node: Node
+    private unowned let node: any NodeServices
+    private let changes: MasterChanges
     private var lastFailureState: MemberState?
     private var lastAttemptMs: Int?
     private var lastOfferMs: Int?
     private var hasTriedSwitchover = false
     private var hasReportedNoCandidate = false
 
-    init(_ node: Node) { self.node = node }
+    init(_ node: any NodeServices, _ changes: MasterChanges) {
+        self.node = node
+        self.changes = changes
+    }
 
     private var context: NodeContext { node.context }
 
@@ -38,14 +42,14 @@ import PeerTransport
         }
         if lastFailureState != state { context.log.logAndAudit("the database can't do its work", ["why": reason], as: .error) }
         lastFailureState = state
-        guard let master = node.roles.current.master, context.hasAutomaticFailover, !node.admin.failoverPause.isPaused, node.admin.switchover == nil,
+        guard let master = node.roles.current.master, context.hasAutomaticFailover, !changes.failoverPause.isPaused, !node.roles.isSwitchingOver,
             lastAttemptMs.map({ EventLoop.nowMs() - $0 >= Self.retryMs }) ?? true
         else { return }
-        guard let bestCandidate = master.bestFailoverCandidate else { return reportNoCandidate() }
+        guard let bestCandidate = master.candidates.best else { return reportNoCandidate() }
         lastAttemptMs = EventLoop.nowMs()
         if state == .diskFull, !hasTriedSwitchover, node.roles.isMaster {
             hasTriedSwitchover = true
-            return node.admin.switchOver(to: bestCandidate.id) { [self] in if case .failure = $0 { lastAttemptMs = nil } }
+            return changes.switchOver(to: bestCandidate.id) { [self] in if case .failure = $0 { lastAttemptMs = nil } }
         }
         context.log.logAndAudit(
             "handing over to a node whose database works", ["to": "\(bestCandidate.id)@\(bestCandidate.address)", "why": reason], as: .warning)
@@ -54,8 +58,8 @@ import PeerTransport
 
     /// Among nodes with the same log, the one that has applied it serves soonest. A node that an operator has chosen stays.
     private func handOverIfBehind() {
-        guard let successor = node.roles.current.master?.fasterSuccessor, context.hasAutomaticFailover, !node.admin.failoverPause.isPaused,
-            node.admin.promotion == nil, lastOfferMs.map({ EventLoop.nowMs() - $0 >= Self.retryMs }) ?? true
+        guard let successor = node.roles.current.master?.fasterSuccessor, context.hasAutomaticFailover, !changes.failoverPause.isPaused,
+            node.roles.promotion == nil, lastOfferMs.map({ EventLoop.nowMs() - $0 >= Self.retryMs }) ?? true
         else { return }
         lastOfferMs = EventLoop.nowMs()
         let reason = "it was still applying the log"

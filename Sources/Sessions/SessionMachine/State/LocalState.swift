@@ -51,12 +51,12 @@ package struct LocalState {
     /// Whether the node cannot repeat the session's login on another connection. The session then ends with its current connection.
     package private(set) var isBoundToLogin = false
     package private(set) var hasRunStatement = false
-    package var database: [UInt8]?
+    package internal(set) var database: [UInt8]?
     /// The value that LAST_INSERT_ID() must have on any connection that the session uses.
-    package var lastInsertID: UInt64 = 0
-    package var lastGTID: GTID?
+    package internal(set) var lastInsertID: UInt64 = 0
+    package internal(set) var lastGTID: GTID?
     /// The `ROW_COUNT()` of the last statement, if a query of the node's own has overwritten it in the connection.
-    package var savedRowCount: Int64?
+    package internal(set) var savedRowCount: Int64?
     package var sequenceValues: SequenceValues = SequenceValues()
     /// The number of times that the session has lost or given up its connection, or the diagnostics in it.
     private(set) var diagnosticsLossCount: Int = 0
@@ -138,6 +138,14 @@ package struct LocalState {
         connection.resources.record(use, succeeded: succeeded)
         if !connection.resources.mayHaveTemporaryTables { connection.pins.remove(.temporaryTables) }
     }
+
+    package mutating func databaseChanged(to name: [UInt8]?) { database = name }
+    package mutating func insertIDReported(_ id: UInt64) { lastInsertID = id }
+    package mutating func committed(_ gtid: GTID) { lastGTID = gtid }
+
+    /// A query of the node's own overwrites `ROW_COUNT()`, which the session's next statement must find as `count`.
+    package mutating func saveRowCount(_ count: Int64) { savedRowCount = count }
+    package mutating func takeSavedRowCount() -> Int64? { savedRowCount.take() }
 
     package mutating func routineSetVariables() { connection.pins.insert(.variables) }
     package mutating func functionAssignedVariables() { connection.pins.insert(.assignedVariables) }

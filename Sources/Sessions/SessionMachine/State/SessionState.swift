@@ -30,25 +30,25 @@ package struct SessionState {
 
     package var local = LocalState()
     package var forwarding = ForwardingMachine()
-    package var transactionIDs = TransactionIDs()
-    package var loginOptions = LoginOptions()
+    package internal(set) var transactionIDs = TransactionIDs()
+    package internal(set) var loginOptions = LoginOptions()
     /// Whether the client uses MariaDB's protocol. Such a client must see no difference between the node and a database server.
     package private(set) var isDriverClient = false
     /// Whether a slave forwards this session to this node. That slave, not this node, then tracks lost state and replays settings.
     package private(set) var isForwarded = false
     /// Whether the driver has enabled multi-statement requests.
-    package var allowsMultipleStatements = true
-    package var usesTLS = false
+    package internal(set) var allowsMultipleStatements = true
+    package internal(set) var usesTLS = false
     /// Whether the client connected to the master port. The master then runs every statement, under a master's rules.
-    package var isBoundToMaster = false
+    package internal(set) var isBoundToMaster = false
     /// Whether the session's transaction waits for the current switchover, after which it is replayed.
-    package var isHeldForSwitchover = false
+    package internal(set) var isHeldForSwitchover = false
     /// The time and the random seed that the master gave to the last statement.
-    package var lastPinnedValues = PinnedValues()
+    package internal(set) var lastPinnedValues = PinnedValues()
     /// On the master: the settings that a forwarded session has made and not yet reported to its slave.
     private var unreportedSettings: [SessionSetting] = []
     /// On the master: whether a request has failed since the last report, after a part of it may have run.
-    package var hasUnreportedPartialEffects: Bool = false
+    package internal(set) var hasUnreportedPartialEffects: Bool = false
     private(set) var snapshotPlacement = SnapshotPlacement.undecided
     private(set) var stateLoss: StateLoss?
     private var diagnostics: DiagnosticsOrigin = DiagnosticsOrigin()
@@ -72,6 +72,19 @@ package struct SessionState {
     }
 
     package mutating func becameForwarded() { isForwarded = true }
+    package mutating func transportNegotiated(usesTLS: Bool) { self.usesTLS = usesTLS }
+    package mutating func portChosen(isMasterPort: Bool) { isBoundToMaster = isMasterPort }
+    package mutating func multipleStatementsChosen(_ isAllowed: Bool) { allowsMultipleStatements = isAllowed }
+    package mutating func nextTransactionNamed(_ id: TransactionID) { transactionIDs.nextID = id }
+
+    /// An existing session keeps its `sql_mode` when the default for new ones changes.
+    package mutating func defaultSQLModeChanged(from previous: String) { if loginOptions.sqlMode == nil { loginOptions.sqlMode = previous } }
+
+    package mutating func holdForSwitchover() { isHeldForSwitchover = true }
+    package mutating func releaseSwitchoverHold() { isHeldForSwitchover = false }
+    package mutating func statementSubmitted() { lastPinnedValues = PinnedValues() }
+    package mutating func valuesPinned(_ values: PinnedValues) { lastPinnedValues = values }
+    package mutating func requestFailedWithEffects() { hasUnreportedPartialEffects = true }
     package mutating func clientTurnBegan() { clientTurnCount += 1 }
 
     /// Drops all state. The caller closes the connections.

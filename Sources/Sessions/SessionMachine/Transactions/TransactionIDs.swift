@@ -3,7 +3,7 @@ package import ClusterModel
 /// The IDs that a client has given to its transactions with `.id`.
 package struct TransactionIDs {
     /// The ID for the next statement's transaction.
-    package var nextID: TransactionID?
+    package internal(set) var nextID: TransactionID?
     /// The ID that should have been stored in an open transaction but was not. While this is set, only ROLLBACK may run.
     private(set) var missingID: TransactionID?
     /// The ID of the transaction that is open on the master.

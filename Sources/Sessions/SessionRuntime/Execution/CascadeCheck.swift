@@ -30,7 +30,7 @@ struct CascadeCheck {
         return "IF(@@lower_case_table_names, LOWER(\(text)), \(text))"
     }
 
-    private var database: String { table.database.map { literal($0) } ?? literal(connection.database ?? [], in: "utf8mb4") }
+    private var database: String { table.database.map { literal($0) } ?? literal(connection.session.database ?? [], in: "utf8mb4") }
 
     private func findComputedIndex(_ done: @escaping (Bool?) -> Void) {
         guard !change.addsComputedIndex, !change.keyedColumns.isEmpty else { return done(change.addsComputedIndex) }

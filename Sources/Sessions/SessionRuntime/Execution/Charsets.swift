@@ -13,7 +13,7 @@ enum Charsets {
 
     /// Returns the name of the connection's client character set if the gate cannot parse SQL in it.
     static func unreadableCharset(of connection: MariaDBConnection) -> String? {
-        connection.sessionVariables[clientVariableName].flatMap { (ClientCharset(name: $0) ?? .unreadable) == .unreadable ? $0 : nil }
+        connection.session.variables[clientVariableName].flatMap { (ClientCharset(name: $0) ?? .unreadable) == .unreadable ? $0 : nil }
     }
 }
 
@@ -24,7 +24,7 @@ struct LexicalModeCache {
     private var mode = LexicalMode.standard
 
     mutating func mode(of connection: MariaDBConnection, default defaultMode: LexicalMode) -> LexicalMode {
-        let (sqlMode, charset) = (connection.sqlMode, connection.sessionVariables[Charsets.clientVariableName])
+        let (sqlMode, charset) = (connection.session.sqlMode, connection.session.variables[Charsets.clientVariableName])
         // The server reports only the variables that the session has changed.
         guard sqlMode != nil || charset != nil else { return defaultMode }
         if sqlMode != self.sqlMode || charset != self.charset {
@@ -38,5 +38,5 @@ struct LexicalModeCache {
 
 extension MariaDBConnection {
     /// The character set of the statements on this connection.
-    var charset: String { sessionVariables[Charsets.clientVariableName] ?? "utf8mb4" }
+    var charset: String { session.variables[Charsets.clientVariableName] ?? "utf8mb4" }
 }

@@ -31,7 +31,7 @@ final class ConnectionLease {
 
     var changedVariableNames: [String] {
         let own: Set<String> = ["last_insert_id", "identity", "last_gtid", "timestamp", "insert_id", "rand_seed1", "rand_seed2"]
-        return connection.sessionVariables.compactMap { !own.contains($0.key) && variablesBefore[$0.key] != $0.value ? $0.key : nil }
+        return connection.session.variables.compactMap { !own.contains($0.key) && variablesBefore[$0.key] != $0.value ? $0.key : nil }
     }
 
     func end() {

@@ -22,7 +22,7 @@ struct DDLPreflight {
 
     /// Writes the session's default storage engine into a CREATE TABLE, because the slaves do not have that setting.
     func addingEngineClause(_ statement: Statement) -> Statement {
-        let engines = SessionVariables.defaultEngineNames.compactMap { connection.sessionVariables[$0] }
+        let engines = SessionVariables.defaultEngineNames.compactMap { connection.session.variables[$0] }
         guard let offset = statement.classification.determinism.engineInsertionOffset,
             let engine = engines.first(where: { environment.defaults.variableDefaults.differs("default_storage_engine", $0) })
         else { return statement }
@@ -67,7 +67,8 @@ struct DDLPreflight {
     /// Uses the administrator's connection, because the client may not see all columns. A missing table has none.
     private func checkColumns(_ condition: TablePrecondition, _ changes: [ColumnChange], _ done: @escaping (NondeterminismReason?) -> Void) {
         let schema =
-            condition.database.map { SQLText.hexLiteral($0, in: connection.charset) } ?? SQLText.hexLiteral(connection.database ?? [], in: "utf8mb4")
+            condition.database.map { SQLText.hexLiteral($0, in: connection.charset) }
+            ?? SQLText.hexLiteral(connection.session.database ?? [], in: "utf8mb4")
         let place = "TABLE_SCHEMA=\(schema) AND TABLE_NAME=\(SQLText.hexLiteral(condition.table, in: connection.charset))"
         let sql = "SELECT \(TableColumn.catalogFields(where: place)) FROM information_schema.COLUMNS WHERE \(place)"
         environment.administratorConnection.query("SET STATEMENT sql_mode='' FOR " + sql) { result in

@@ -38,7 +38,7 @@ final class LocalExecutor: StatementExecutor {
         (facts.lexicalMode, facts.holdsServerLocks) = (connection.lexicalMode, privilegedConnections?.holdsLocks ?? false)
         guard let pinned = connection.pinnedConnection else { return facts }
         (facts.status, facts.hasTransactionID) = (pinned.isOpen ? .pinned : .pinnedButClosed, pinned.transaction != nil)
-        facts.isSQLAutoIsNullOn = environment.role == .slave && ["ON", "1"].contains(pinned.sessionVariables["sql_auto_is_null"])
+        facts.isSQLAutoIsNullOn = environment.role == .slave && ["ON", "1"].contains(pinned.session.variables["sql_auto_is_null"])
         return facts
     }
 
@@ -104,7 +104,7 @@ final class LocalExecutor: StatementExecutor {
             scope.localState.settingsToReplay == nil,
             let name = statement.classification.database, environment.pool.wasRecentlyUsed(in: name, connection.loginAccount)
         else { return false }
-        scope.localState.database = name
+        scope.localState.databaseChanged(to: name)
         statement.replies.ended(ResultEnd())
         statement.onOutcome(.succeeded())
         return true
@@ -128,7 +128,7 @@ final class LocalExecutor: StatementExecutor {
     func prepareConnectionAndRun(_ lease: ConnectionLease, for statement: LocalStatement) {
         if let settings = scope.localState.settingsToReplay { return replaySettingsAndRun(settings, lease, statement) }
         let (leased, facts, isPinned) = (lease.connection, statement.classification.sessionFacts, connection.pinnedConnection != nil)
-        let wasOthers = !isPinned && leased.lastSessionID != scope.identity.clientNumber
+        let wasOthers = !isPinned && leased.residue.lastSessionID != scope.identity.clientNumber
         let hasMoved: Bool = scope.localState.hasRunStatement && !isPinned && (wasOthers || leased.connectionID != connection.lastPooledConnectionID)
         if facts.contains(.readsDiagnostics) {
             guard !hasMoved || EarlierValues(statement.statement.sql, statement.classification, mode: connection.lexicalMode).counts.isEmpty else {
@@ -145,20 +145,20 @@ final class LocalExecutor: StatementExecutor {
 
     private func mayRevealLeftoverState(_ leased: MariaDBConnection, to facts: SessionFacts, wasOthers: Bool) -> Bool {
         if wasOthers,
-            leased.needsReset || leased.hasDiagnostics || !facts.isDisjoint(with: Self.factsSeeingLastStatement)
+            leased.residue.needsReset || leased.residue.hasDiagnostics || !facts.isDisjoint(with: Self.factsSeeingLastStatement)
                 || environment.sharedState.sessionViewFlag.mayExist
         {
             return true
         }
-        if wasOthers || leased.servedSeveralSessions, !facts.isDisjoint(with: Self.factsSeeingSequenceValues) { return true }
+        if wasOthers || leased.residue.servedSeveralSessions, !facts.isDisjoint(with: Self.factsSeeingSequenceValues) { return true }
         // The connection may have older sequence values of this session.
         if facts.contains(.readsLastSequenceValue), scope.localState.sequenceValues.wereLastDrawn(awayFrom: leased.sequencePlace) { return true }
-        return facts.contains(.readsLastGTID) && leased.lastGTID != scope.localState.lastGTID
+        return facts.contains(.readsLastGTID) && leased.session.lastGTID != scope.localState.lastGTID
     }
 
     /// Sends USE and waits for its reply, because the statement must not run in the wrong database if the USE fails.
     private func selectDatabaseAndRun(_ lease: ConnectionLease, _ statement: LocalStatement) {
-        guard let database = scope.localState.database, lease.connection.database != database, !statement.statement.onlyChangesDatabase else {
+        guard let database = scope.localState.database, lease.connection.session.database != database, !statement.statement.onlyChangesDatabase else {
             return runner.run(statement, lease)
         }
         lease.query(SQLText.useStatement(database)) { [self] in if checkSetupResult($0, statement) { runner.run(statement, lease) } }
@@ -169,7 +169,7 @@ final class LocalExecutor: StatementExecutor {
         guard case .failure(let error) = result else { return true }
         connection.releaseUnusedConnection()
         // As in MariaDB, a session whose current database was dropped has no current database.
-        if error.number == Self.unknownDatabaseErrorNumber { scope.localState.database = nil }
+        if error.number == Self.unknownDatabaseErrorNumber { scope.localState.databaseChanged(to: nil) }
         if error.lostConnection {
             statement.refuseOrWait(error.replyBeforeStatement, environment)
         } else {

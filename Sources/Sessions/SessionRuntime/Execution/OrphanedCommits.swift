@@ -12,7 +12,7 @@ final class OrphanedCommits {
     func add(_ connection: MariaDBConnection) {
         let id = ObjectIdentifier(connection)
         connectionsByID[id] = connection
-        connection.isClientGone = true
+        connection.upload.isClientGone = true
         guard pool.budget.acquireOverflowSlot() else { return }
         overflowConnectionIDs.insert(id)
         pool.releaseSlotWithoutClosing(connection)

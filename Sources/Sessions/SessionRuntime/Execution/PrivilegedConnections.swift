@@ -132,7 +132,7 @@ final class PrivilegedConnections {
             case .failure(let error): proceed(error.reply)
             case .success(nil): proceed(nil)
             case .success(let gtid?):
-                scope.localState.lastGTID = gtid
+                scope.localState.committed(gtid)
                 lease.awaitQuorum(Position(gtid), done: proceed)
             }
         }
@@ -153,7 +153,7 @@ final class PrivilegedConnections {
                 copySettings(to: lease, for: statement) { [self] error in
                     if let error { return fail(error) }
                     // The connection now holds only this session's state, so it need not be cleared again.
-                    lease.connection.lastSessionID = scope.identity.clientNumber
+                    lease.connection.residue.lastSessionID = scope.identity.clientNumber
                     executor.prepareConnectionAndRun(lease, for: statement)
                 }
             }

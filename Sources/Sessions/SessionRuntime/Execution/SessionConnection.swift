@@ -51,10 +51,10 @@ final class SessionConnection {
     var sessionOverrides: SessionOverrides {
         if pinnedConnection == nil, let suspendedSettingEffects { return suspendedSettingEffects.shape }
         let defaults = environment.defaults
-        let changed = pinnedConnection?.sessionVariables.filter {
+        let changed = pinnedConnection?.session.variables.filter {
             !SessionVariables.kinds(affectedBy: $0.key).isEmpty && defaults.variableDefaults.differs($0.key, $0.value)
         }
-        return SessionOverrides(variables: changed?.keys.sorted() ?? [], sqlMode: pinnedConnection?.sqlMode ?? defaults.sqlMode)
+        return SessionOverrides(variables: changed?.keys.sorted() ?? [], sqlMode: pinnedConnection?.session.sqlMode ?? defaults.sqlMode)
     }
 
     // MARK: Leases
@@ -92,18 +92,18 @@ final class SessionConnection {
         guard let connection = endLease() else { return }
         revertForbiddenSettings(connection)
         scope.localState.statementEnded()
-        scope.localState.database = connection.database
-        connection.lastSessionID = scope.identity.clientNumber
+        scope.localState.databaseChanged(to: connection.session.database)
+        connection.residue.lastSessionID = scope.identity.clientNumber
         // A connection that broke during the node's own queries is treated as if it had broken just after them. If it held state, it stays
         // pinned, so that the next statement reports the loss.
         scope.localState.recordServerStatus(
             inTransaction: connection.status.contains(.inTransaction), autocommit: connection.status.contains(.autocommit),
-            hasCursors: connection.hasOpenCursors, writes: connection.transactionWrites)
+            hasCursors: connection.hasOpenCursors, writes: connection.session.transactionWrites)
         guard scope.localPins.isEmpty else { return pinnedConnection = connection }
         guard connection.isOpen else { return discardWithSessionState(connection) }
         (pinnedConnection, lastPooledConnectionID) = (nil, connection.connectionID)
         connection.closeCursors()
-        connection.isReserved = scope.state.isDriverClient || hasReadDiagnostics
+        connection.residue.isReserved = scope.state.isDriverClient || hasReadDiagnostics
         if retainingDiagnostics { diagnosticsConnection = connection } else { environment.pool.release(connection) }
     }
 
@@ -215,15 +215,15 @@ final class SessionConnection {
     }
 
     private func revertForbiddenSettings(_ connection: MariaDBConnection) {
-        guard !connection.sessionVariables.isEmpty else { return }
+        guard !connection.session.variables.isEmpty else { return }
         if Charsets.unreadableCharset(of: connection) != nil {
             connection.query("SET NAMES utf8mb4") { _ in }
-        } else if !scope.state.isDriverClient, connection.sessionVariables[Charsets.resultsVariableName] ?? "utf8mb4" != "utf8mb4" {
+        } else if !scope.state.isDriverClient, connection.session.variables[Charsets.resultsVariableName] ?? "utf8mb4" != "utf8mb4" {
             // The text protocol cannot say which character set a reply has.
             connection.query("SET SESSION character_set_results=utf8mb4") { _ in }
         }
         // With `unique_checks` off, the server can lose rows that its binlog has.
-        if connection.sessionVariables[SessionVariables.uniqueChecks] == "OFF" {
+        if connection.session.variables[SessionVariables.uniqueChecks] == "OFF" {
             connection.query("SET SESSION \(SessionVariables.uniqueChecks)=1") { _ in }
         }
     }
@@ -258,7 +258,7 @@ final class SessionConnection {
         if let ticket = poolTicket.take() { environment.pool.cancel(ticket) }
         guard let lease else { return closePinnedConnection() }
         let connection = lease.connection
-        let mayCommit = lease.mayCommit && !connection.isReadingFile && (environment.commitsWaitForQuorum || connection.transaction != nil)
+        let mayCommit = lease.mayCommit && !connection.upload.isActive && (environment.commitsWaitForQuorum || connection.transaction != nil)
         if !mayCommit || lease.replyStream?.isReadQuery == true { environment.pool.kill(connection.connectionID) }
         if mayCommit { orphanRunningCommit() } else { discardWithSessionState(connection) }
     }

@@ -101,7 +101,7 @@ final class SharedReads {
         case .success(let result):
             if let gtid = stream.gtid {
                 environment.recordCommit(gtid)
-                scope.localState.lastGTID = gtid
+                scope.localState.committed(gtid)
             }
             stream.sendFinalEnd(result)
             read.onOutcome(.succeeded())

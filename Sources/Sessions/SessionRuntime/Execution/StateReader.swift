@@ -76,9 +76,11 @@ struct StateReader {
     ///
     /// - Parameter done: receives the GTID of the last commit before the error, if there was one.
     func requestPendingReports(done: @escaping (GTID?) -> Void) {
-        let known: GTID? = lease.connection.lastGTID
-        scope.localState.savedRowCount = -1
-        lease.query("SET last_insert_id=LAST_INSERT_ID()") { _ in done(lease.connection.lastGTID == known ? nil : lease.connection.lastGTID) }
+        let known: GTID? = lease.connection.session.lastGTID
+        scope.localState.saveRowCount(-1)
+        lease.query("SET last_insert_id=LAST_INSERT_ID()") { _ in
+            done(lease.connection.session.lastGTID == known ? nil : lease.connection.session.lastGTID)
+        }
     }
 
     /// Returns the session variables that a routine or a trigger has set.
@@ -98,12 +100,12 @@ struct StateReader {
         var names: [String] = kind.sessionFacts.contains(.setsSessionVariable) ? TrackingSettings.untrackedVariables(in: statement.sql) : []
         // Applications set this one routinely, and the node does not use its value.
         if kind.sessionFacts.contains(.setsForStatement) { names += lease.changedVariableNames.filter { $0 != "max_statement_time" } }
-        if lease.connection.sqlMode != lease.sqlModeBefore, !statement.changesOnlySession { names.append("sql_mode") }
+        if lease.connection.session.sqlMode != lease.sqlModeBefore, !statement.changesOnlySession { names.append("sql_mode") }
         guard !names.isEmpty else { return done() }
         lease.query("VALUES (\(([Self.countColumns] + names.map(valueColumn)).joined(separator: ", "))) LIMIT 1") { [names] result in
             if let row = (try? result.get())?.rows.first {
                 saveCounts(row)
-                for (name, value) in zip(names, row.dropFirst(Self.counts.count)) { lease.connection.record(variable: name, value) }
+                for (name, value) in zip(names, row.dropFirst(Self.counts.count)) { lease.connection.session.record(variable: name, value) }
             }
             done()
         }
@@ -125,10 +127,12 @@ struct StateReader {
     }
 
     func saveCounts(_ row: [String?]) {
-        if scope.localState.savedRowCount == nil { scope.localState.savedRowCount = row[0].flatMap { Int64($0) } ?? 0 }
+        if scope.localState.savedRowCount == nil { scope.localState.saveRowCount(row[0].flatMap { Int64($0) } ?? 0) }
         guard let id = row[1].flatMap({ UInt64($0) }) else { return }
         // A connection that has not been given the session's value yet has another.
-        if lease.connection.insertIDOwner == scope.identity.clientNumber { (scope.localState.lastInsertID, lease.connection.insertID) = (id, id) }
+        guard lease.connection.residue.insertIDOwner == scope.identity.clientNumber else { return }
+        scope.localState.insertIDReported(id)
+        lease.connection.residue.insertIDReported(id, to: scope.identity.clientNumber)
     }
 
     private func settings(_ names: [String], _ found: SmallResult) -> [SessionSetting] {

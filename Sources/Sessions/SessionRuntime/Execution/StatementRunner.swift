@@ -173,7 +173,7 @@ struct StatementRunner {
         let (connection, facts) = (lease.connection, statement.classification.sessionFacts)
         let ids = TransactionIDRecorder(scope: scope, connections: connections, lease: lease)
         if ids.needsPreparation(before: statement) { return ids.prepare(statement) { execute($0, lease) } }
-        if facts.contains(.readsLastGTID), connection.lastGTID != scope.localState.lastGTID {
+        if facts.contains(.readsLastGTID), connection.session.lastGTID != scope.localState.lastGTID {
             // Recording the effects pins the session to this connection, so that `@@last_gtid` is correct after the session's next write.
             recordEffects(of: statement, on: connection)
             let own =
@@ -182,9 +182,9 @@ struct StatementRunner {
             return refuse(statement, ReplyError(.diagnosticsGone, message))
         }
         lease.mayCommit = statement.classification.mayCommit
-        lease.variablesBefore = connection.sessionVariables
-        lease.sqlModeBefore = connection.sqlMode
-        let rowCount = statement.statement.form.executesStatement ? scope.localState.savedRowCount.take() : nil
+        lease.variablesBefore = connection.session.variables
+        lease.sqlModeBefore = connection.session.sqlMode
+        let rowCount = statement.statement.form.executesStatement ? scope.localState.takeSavedRowCount() : nil
         if !facts.contains(.readsDiagnostics) || rowCount != nil { restoreInsertID(on: connection) }
         if let rowCount, !RowCountRestorer.restore(rowCount, before: statement, on: connection, mode: connections.lexicalMode) {
             return refuse(statement, .diagnosticsGone)
@@ -218,7 +218,7 @@ struct StatementRunner {
         if statement.options.pinnedValues == nil {
             let isEvident = (kind.usesClockOrRandom || kind.hasReturningClause) && kind.isPinnable && environment.settings.database.mode == .private
             if isEvident { values.randomSeed = .random(in: 1...UInt64.max) }
-            scope.state.lastPinnedValues = values
+            scope.state.valuesPinned(values)
             guard isEvident else { return nil }
         }
         if !scope.state.allowsPinnedValues { values = PinnedValues(insertID: values.insertID) }
@@ -230,13 +230,10 @@ struct StatementRunner {
 
     /// Gives the connection the session's LAST_INSERT_ID(). Functions, triggers and views may read it even if the SQL does not mention it.
     private func restoreInsertID(on connection: MariaDBConnection) {
-        let (id, session) = (scope.localState.lastInsertID, scope.identity.clientNumber)
-        let isRight = connection.insertID == id && (connection.insertIDOwner == session || connection.isInsertIDCertain)
-        connection.insertIDOwner = session
-        guard !isRight else { return }
+        let id: UInt64 = scope.localState.lastInsertID
+        guard connection.residue.claimInsertID(id, for: scope.identity.clientNumber) else { return }
         // The statement need not wait for this SET, which fails only if the connection does.
         connection.query("SET last_insert_id=\(id)") { _ in }
-        (connection.insertID, connection.isInsertIDCertain) = (id, true)
     }
 
     private func statementEnded(_ statement: LocalStatement, _ end: ReplyStream.End, _ stream: ReplyStream, _ lease: ConnectionLease) {
@@ -250,12 +247,11 @@ struct StatementRunner {
         guard lease.isActive else { return environment.orphanedCommits.closeIfOrphaned(lease.connection) }
         lease.replyStream = nil
         lease.cancelCommitTimeoutCheck()
-        if let gtid = stream.gtid { scope.localState.lastGTID = gtid }
+        if let gtid = stream.gtid { scope.localState.committed(gtid) }
         if let sql = statement.unpinSQL, lease.connection.isOpen { lease.connection.query(sql) { _ in } }
         if statement.unpinSQL != nil || statement.transactionIDPlan?.id.isAutomatic == true {
             // The node's own query has overwritten the count.
-            scope.localState.savedRowCount =
-                (try? end.get()).flatMap { stream.hasSentToClient ? nil : Int64(clamping: $0.affectedRows) } ?? -1
+            scope.localState.saveRowCount((try? end.get()).flatMap { stream.hasSentToClient ? nil : Int64(clamping: $0.affectedRows) } ?? -1)
         }
         if case .success = end, statement.classification.sessionFacts.contains(.setsCharset),
             let name = Charsets.unreadableCharset(of: lease.connection)
@@ -266,11 +262,12 @@ struct StatementRunner {
         // The node's own queries follow, and a client that leaves need not wait for them.
         lease.mayCommit = false
         guard case .failure = end, statement.statement.mayFailWithEffects else { return checkPinnedInsertID(statement, end, stream, lease) }
-        scope.state.hasUnreportedPartialEffects = true
+        scope.state.requestFailedWithEffects()
         guard lease.connection.isOpen else { return readState(statement, end, stream, lease) }
         StateReader(scope: scope, lease: lease).requestPendingReports { gtid in
             if let gtid {
-                (stream.gtid, scope.localState.lastGTID) = (gtid, gtid)
+                stream.gtid = gtid
+                scope.localState.committed(gtid)
                 environment.recordCommit(gtid)
             }
             checkPinnedInsertID(statement, end, stream, lease)
@@ -301,8 +298,8 @@ struct StatementRunner {
         }
         // If the query fails, the reply's insert ID is the best that is known.
         if stream.insertID != 0 {
-            (scope.localState.lastInsertID, connection.insertID) = (stream.insertID, stream.insertID)
-            connection.insertIDOwner = scope.identity.clientNumber
+            scope.localState.insertIDReported(stream.insertID)
+            connection.residue.insertIDReported(stream.insertID, to: scope.identity.clientNumber)
         }
         reader.read(after: statement, succeeded: succeeded, readsInsertID: readsInsertID, hiddenNames: hiddenNames) {
             readUntrackedVariables(statement, end, stream, lease)
@@ -380,10 +377,10 @@ struct StatementRunner {
         stream.sendFinalEnd(result)
         // Writing the reply may have detected a disconnected client, which ends the lease.
         guard lease.isActive else { return }
-        if result.warningCount > 0 { connection.hasDiagnostics = true }
+        if result.warningCount > 0 { connection.residue.hasDiagnostics = true }
         executor.sharedReads.recordReadSpeed(from: statement, stream, result)
         recordEffects(of: statement, on: connection)
-        if scope.localState.recordSuccess(statement.classification, changedSession: stream.changedSession) { connection.needsReset = true }
+        if scope.localState.recordSuccess(statement.classification, changedSession: stream.changedSession) { connection.residue.needsReset = true }
         releasePins(after: statement, stream, lease, succeeded: true)
         if facts.contains(.setsReadWriteMode) { connections.makeReadOnlyOnSlave(connection) }
         // ROW_COUNT() after a write is rare, so the connection is retained for it only while less than half of the pool is in use.
@@ -401,7 +398,7 @@ struct StatementRunner {
         stream.sendError(explained(error, statement))
         guard lease.isActive else { return }
         let (pins, database) = (scope.localPins, scope.localState.database)
-        lease.connection.hasDiagnostics = true
+        lease.connection.residue.hasDiagnostics = true
         if statement.statement.form.isPreparation {
             // Repeating an earlier read would hide this error.
             executor.giveUpSharedRead()
@@ -409,12 +406,12 @@ struct StatementRunner {
         }
         recordEffects(of: statement, on: lease.connection)
         // A failed write may have left state that the server does not report.
-        if statement.classification.isWrite { lease.connection.needsReset = true }
+        if statement.classification.isWrite { lease.connection.residue.needsReset = true }
         scope.localState.recordFailure(statement.classification, errorNumber: error.number, pinsBefore: pins)
         releasePins(after: statement, stream, lease, succeeded: false)
         connections.pinOrReleaseConnection(retainingDiagnostics: true)
         // A failed USE leaves a pooled connection in its previous database, which may be another session's. Restore this session's own.
-        if connections.pinnedConnection == nil, statement.statement.onlyChangesDatabase { scope.localState.database = database }
+        if connections.pinnedConnection == nil, statement.statement.onlyChangesDatabase { scope.localState.databaseChanged(to: database) }
         statement.onOutcome(.failed(nil))
     }
 
@@ -503,16 +500,16 @@ struct StatementRunner {
         if pins.contains(.nextTransaction), stream.gtid != nil, !connection.inTransaction, !scope.localState.inTransaction {
             scope.localState.nextTransactionEnded()
             // A write to a non-transactional table leaves the characteristics in place.
-            connection.needsReset = true
+            connection.residue.needsReset = true
         }
     }
 
     private func recordEffects(of statement: LocalStatement, on connection: MariaDBConnection) {
         let classes = statement.classification.classes
         // A failed insert, or one inside a routine, may leave an insert ID that no reply reported.
-        if !statement.classification.isPlainRead { connection.isInsertIDCertain = false }
+        if !statement.classification.isPlainRead { connection.residue.insertIDMayHaveChanged() }
         // A function may have taken a lock, or left other state that the server does not report.
-        if statement.classification.sessionFacts.contains(.callsFunction) { connection.needsReset = true }
+        if statement.classification.sessionFacts.contains(.callsFunction) { connection.residue.needsReset = true }
         if classes.contains(.tableDefinition) {
             // Applications run these two kinds of DDL routinely, and listing the routines again is expensive.
             let words = statement.classification.statementCount == 1 ? SQLText.firstWords(2, of: statement.statement.sql) : ""

@@ -67,7 +67,7 @@ struct FailoverChecks {
 
     /// Asks whether the statement's own table is the only one that can draw the pinned AUTO_INCREMENT value.
     func mayPinInsertID(_ statement: Statement, _ done: @escaping (Bool) -> Void) {
-        let current = if case .execution(let values) = statement.form { values.database } else { lease.connection.database }
+        let current = if case .execution(let values) = statement.form { values.database } else { lease.connection.session.database }
         guard let insert = PlainInsert(statement.sql, statement.classification, mode: mode), let database = insert.database ?? current else {
             return done(false)
         }

@@ -17,7 +17,7 @@ final class UserVariableCarrier {
     /// - Parameter waitsForStatement: whether the switchover may still wait for a running statement.
     func carry(waitsForStatement: Bool, onSuccess: @escaping () -> Void) -> Bool {
         // A further statement could change the values after they are read.
-        scope.state.isHeldForSwitchover = true
+        scope.state.holdForSwitchover()
         let connections = driver.localExecutor.connection
         guard connections.lease == nil else { return waitsForStatement }
         guard let connection = connections.pinnedConnection, connection.isOpen else { return false }

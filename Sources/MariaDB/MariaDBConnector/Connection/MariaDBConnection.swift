@@ -7,39 +7,22 @@ import SystemIO
 ///
 /// Requests can be pipelined. The server replies to them in order.
 package final class MariaDBConnection: ChannelHandler {
-    /// A request in flight and the sink for its reply.
-    private struct Request {
-        var sink: any ResultSink<DatabaseError>
-        /// The number of bytes written to the channel before this request.
-        let streamOffset: UInt64
-        var kind = RequestKind.query
-    }
-
     /// Larger rows are delivered in pieces so that they do not block other work on the loop.
     package static let wholeRowBytesMax = 1 << 20
 
     package let loop: EventLoop
     package internal(set) var target: DatabaseTarget
-    /// The challenge and response of the client's relayed login.
-    var relayedExchange: RelayedExchange?
-    /// Whether the account's password has expired and must be changed before any other statement.
-    package internal(set) var isPasswordExpired = false
-    /// See `VerifiedLogin.requiresOnlyPassword`.
-    var requiresOnlyPassword = false
+    package internal(set) var login: LoginFacts = LoginFacts()
+    package let session: ReportedSession = ReportedSession()
+    package var residue: SessionResidue = SessionResidue()
+    package var upload: FileUpload = FileUpload()
     let channel: Channel
     private var packets = PacketReader(payloadBytesMax: StatementReply.payloadBytesMax)
     private var replyParser = StatementReply()
     /// The pieces of a large payload, buffered for a sink that needs it whole.
     private var bufferedPayload: [UInt8] = []
-    /// The requests in order. The server's next packet belongs to the first unanswered one.
-    private var requests: [Request] = []
-    private var answeredCount = 0
+    private var requests: RequestQueue = RequestQueue()
     var statementCache = PreparedStatementCache()
-    var filePacketSequence: UInt8 = 0
-    /// Whether the current statement is waiting for more LOAD DATA LOCAL data.
-    package internal(set) var isReadingFile = false
-    /// Whether the client has disconnected. A statement that then requests a file would wait forever, so it is aborted.
-    package var isClientGone = false
     /// The status flags of the last reply. They remain after the connection closes, so they show whether a transaction was lost.
     package private(set) var status: ServerStatus
     private var isPaused = false
@@ -48,55 +31,22 @@ package final class MariaDBConnection: ChannelHandler {
     /// The server's ID for this connection, as used by `KILL`.
     package let connectionID: UInt
     package let serverVersion: String
-    /// The `sql_mode` that the server last reported through session tracking.
-    package private(set) var sqlMode: String?
-    /// The values of the tracked session variables other than `sql_mode`. A variable is missing until it has been set or read.
-    package private(set) var sessionVariables: [String: String] = [:]
-    /// The number of times that the connection's collation may have changed. The server does not report the collation after SET NAMES.
-    private(set) var collationChangeCount: UInt = 0
-    package private(set) var database: [UInt8]?
-    /// The session that ran the last statement, whose diagnostics the connection still holds.
-    package var lastSessionID: UInt64 = 0 {
-        didSet { if oldValue != 0, oldValue != lastSessionID { servedSeveralSessions = true } }
-    }
-    /// Whether several sessions have run statements since the connection was opened or reset.
-    package private(set) var servedSeveralSessions = false
-    /// The last `@@last_gtid` that the server reported.
-    package private(set) var lastGTID: GTID?
-    /// The session whose `LAST_INSERT_ID()` the connection holds, or nil if unknown.
-    package var insertIDOwner: UInt64?
-    /// The `LAST_INSERT_ID()` value of `insertIDOwner`.
-    package var insertID: UInt64 = 0
-    /// Whether `insertID` is known to equal the connection's `LAST_INSERT_ID()`, regardless of its owner.
-    package var isInsertIDCertain = true
-    /// Whether the connection is reserved for the session that used it last. Other sessions get other connections while the pool has free slots.
-    package var isReserved = false
-    /// Whether a statement left warnings or an error. `SHOW WARNINGS` returns them to any session until a statement uses a table.
-    package var hasDiagnostics = false
-    /// Whether a session may have left untracked state. The next user must reset the connection.
-    package var needsReset = false
     /// The open transaction, if a client assigned it an ID.
     package var transaction: IdentifiedTransaction?
-    private var transactionTracker: TransactionTracker = TransactionTracker()
     /// The number of times that the session was reset.
     package private(set) var resetCount: UInt = 0
-
-    /// The account's stored `ed25519` or `parsec` credential. The client can derive the same value from its password, which the node does not know.
-    package var verifiedCredential: [UInt8]?
-    /// The pool's privilege generation at the time the connection was opened.
-    var privilegeGeneration: UInt64 = 0
     /// Called at most once.
     package var onLostWhileIdle: (() -> Void)?
 
-    init(_ loop: EventLoop, _ target: DatabaseTarget, _ login: AuthenticatedSocket) throws(SystemError) {
+    init(_ loop: EventLoop, _ target: DatabaseTarget, _ socket: AuthenticatedSocket) throws(SystemError) {
         self.loop = loop
         self.target = target
-        connectionID = login.connectionID
-        serverVersion = login.serverVersion
-        status = login.status
-        channel = Channel(loop, login.connection)
+        connectionID = socket.connectionID
+        serverVersion = socket.serverVersion
+        status = socket.status
+        channel = Channel(loop, socket.connection)
         // TCP keepalive detects a remote server that lost power. Without it the node would wait forever.
-        if case .tcp = target.endpoint { KeepAlive.forOutgoing.set(on: login.connection.descriptor) }
+        if case .tcp = target.endpoint { KeepAlive.forOutgoing.set(on: socket.connection.descriptor) }
         try channel.start(self)
     }
 
@@ -104,9 +54,8 @@ package final class MariaDBConnection: ChannelHandler {
     package var isOpen: Bool { channel.isOpen }
     package var isIdle: Bool { isOpen && inFlightCount == 0 }
     /// The number of requests that the server has not answered yet.
-    package var inFlightCount: Int { requests.count - answeredCount }
+    package var inFlightCount: Int { requests.count }
     package var inTransaction: Bool { isOpen && status.contains(.inTransaction) }
-    package var transactionWrites: TransactionWrites { transactionTracker.writes }
     package var autocommit: Bool { isOpen && status.contains(.autocommit) }
 
     // MARK: Requests
@@ -122,21 +71,12 @@ package final class MariaDBConnection: ChannelHandler {
         }
     }
 
-    /// Records the value of a session variable whose last change the server has not reported.
-    package func record(variable name: String, _ value: String?) { if name == "sql_mode" { sqlMode = value } else { sessionVariables[name] = value } }
-
     /// Resets the session (COM_RESET_CONNECTION) and reruns the target's setup. The default database does not change.
     package func resetSession(done: @escaping (Result<SmallResult, DatabaseError>) -> Void) {
         resetCount += 1
-        sqlMode = nil
-        sessionVariables = [:]
-        (needsReset, hasDiagnostics) = (false, false)
+        session.connectionWasReset()
+        residue.connectionWasReset()
         statementCache = PreparedStatementCache()
-        insertIDOwner = nil
-        isInsertIDCertain = false
-        lastGTID = nil
-        lastSessionID = 0
-        servedSeveralSessions = false
         let first = OnceCallback(done)
         send(Command.reset, UnsafeRawBufferPointer(start: nil, count: 0), CollectedRows { if case .failure = $0 { first.call($0) } })
         // This query clears FOUND_ROWS(), which a reset leaves unchanged.
@@ -148,14 +88,14 @@ package final class MariaDBConnection: ChannelHandler {
 
     private func send(_ command: UInt8, _ payload: UnsafeRawBufferPointer, _ sink: any ResultSink<DatabaseError>) {
         guard isOpen else { return sink.failed(.closed) }
-        requests.append(Request(sink: sink, streamOffset: channel.totalBytesWritten))
+        requests.append(RequestQueue.Request(sink: sink, streamOffset: channel.totalBytesWritten))
         writeCommand(command, payload)
     }
 
     /// Sends a request whose reply has the format given by `kind`, such as a prepared statement command.
     func send(_ command: UInt8, _ payload: [UInt8], _ kind: RequestKind, _ sink: any ResultSink<DatabaseError>) {
         guard isOpen else { return sink.failed(.closed) }
-        requests.append(Request(sink: sink, streamOffset: channel.totalBytesWritten, kind: kind))
+        requests.append(RequestQueue.Request(sink: sink, streamOffset: channel.totalBytesWritten, kind: kind))
         if inFlightCount == 1 { expectNextReply() }
         payload.withUnsafeBytes { writeCommand(command, $0) }
     }
@@ -173,8 +113,7 @@ package final class MariaDBConnection: ChannelHandler {
 
     /// Prepares the parser for the reply to the oldest request in flight.
     private func expectNextReply() {
-        guard answeredCount < requests.count else { return replyParser.expect(.query) }
-        switch requests[answeredCount].kind {
+        switch requests.firstKind {
         case .query: replyParser.expect(.query)
         case .preparation: replyParser.expect(.preparation)
         case .execution(let statement): replyParser.expect(.execution(statement.columns))
@@ -194,14 +133,18 @@ package final class MariaDBConnection: ChannelHandler {
     func redirectQueuedReplies(_ replacement: () -> any ResultSink<DatabaseError>) -> (
         first: (any ResultSink<DatabaseError>)?, others: [any ResultSink<DatabaseError>]
     ) {
-        let first = answeredCount < requests.count ? requests[answeredCount].sink : nil
-        var others: [any ResultSink<DatabaseError>] = []
-        for index in requests.indices.dropFirst(answeredCount) where requests[index].sink !== first {
-            others.append(requests[index].sink)
-            requests[index].sink = replacement()
-        }
-        return (first, others)
+        (requests.firstSink, requests.replaceLaterSinks(replacement))
     }
+
+    /// Sends the next chunk of the file that LOAD DATA LOCAL reads. An empty chunk marks the end.
+    package func send(file bytes: [UInt8]) {
+        guard upload.isActive else { return }
+        if bytes.isEmpty { upload.fileEnded() }
+        channel.write { upload.frame(bytes, into: &$0) }
+    }
+
+    /// `onSendBufferDrained` is called when there is room again.
+    package var isSendBufferFull: Bool { channel.isOutputFull }
 
     // MARK: Replies
 
@@ -220,7 +163,7 @@ package final class MariaDBConnection: ChannelHandler {
         } catch {
             closeWithError(DatabaseError.malformedReply)
         }
-        removeAnsweredRequests()
+        requests.removeAnswered()
     }
 
     private func processNextPacket() throws(PacketError) -> Bool {
@@ -230,8 +173,7 @@ package final class MariaDBConnection: ChannelHandler {
     }
 
     private func process(_ piece: PayloadChunk) {
-        guard answeredCount < requests.count else { return closeWithError(DatabaseError.closed) }
-        let sink = requests[answeredCount].sink
+        guard let sink = requests.firstSink else { return closeWithError(DatabaseError.closed) }
         if sink.acceptsPieces, replyParser.isReadingRows {
             sink.piece(piece)
             if sink.isFull { pause() }
@@ -246,19 +188,17 @@ package final class MariaDBConnection: ChannelHandler {
 
     private func process(_ payload: UnsafeRawBufferPointer) {
         // A packet on an idle connection means that the server is shutting down or the session was killed.
-        guard answeredCount < requests.count else { return closeWithError(DatabaseError.closed) }
-        let sink = requests[answeredCount].sink
+        guard let sink = requests.firstSink else { return closeWithError(DatabaseError.closed) }
         switch replyParser.received(payload) {
         case .partial: break
         case .columns(let columns):
-            if case .execution(let statement) = requests[answeredCount].kind { statement.columns = columns }
+            if case .execution(let statement) = requests.firstKind { statement.columns = columns }
             sink.columns(columns)
         case .prepared(let statement): handlePrepared(statement, sink)
         case .wantsFile(let name):
             guard target.account.options.allowsLocalInfile else { return closeWithError(DatabaseError.malformedReply) }
-            guard !isClientGone else { return closeWithError(DatabaseError.connectionLost) }
-            // The file's packets follow the server's request, which had sequence number 1.
-            (filePacketSequence, isReadingFile) = (2, true)
+            guard !upload.isClientGone else { return closeWithError(DatabaseError.connectionLost) }
+            upload.serverRequestedFile()
             sink.wantsFile(name)
         case .row:
             sink.row(ResultRow(payload: payload))
@@ -266,7 +206,7 @@ package final class MariaDBConnection: ChannelHandler {
         case .ended(let end): ended(end, sink)
         case .failed(let error):
             let cause = causeOfFailure(DatabaseError(error))
-            transactionTracker.failed()
+            session.statementFailed()
             finishRequest()
             reportFailure(cause, sink)
         case .progress: sink.progress([UInt8](payload))
@@ -276,17 +216,12 @@ package final class MariaDBConnection: ChannelHandler {
 
     private func ended(_ end: StatementEnd, _ sink: any ResultSink<DatabaseError>) {
         status = end.status
-        // After a call to another database's routine, the server reports a change to the same schema. That report hides any other state change.
-        let isAmbiguous = end.sessionChange.schema.map { $0 == database ?? [] } ?? false
-        if isAmbiguous { needsReset = true }
-        if end.status.contains(.sessionChanged) { applySessionChange(end.sessionChange) }
-        transactionTracker.replied(end.sessionChange, inTransaction: status.contains(.inTransaction))
-        let hidesTransaction = end.sessionChange.transactionWrites != nil && sessionVariables[TransactionTracker.variable] == nil
-        // MariaDB 11.8 repeats the last GTID when a statement sets a variable such as `timestamp`.
-        let gtid = end.sessionChange.gtid == lastGTID ? nil : end.sessionChange.gtid
-        if let gtid { lastGTID = gtid }
+        let isAmbiguous = session.isAmbiguous(end.sessionChange)
+        if isAmbiguous { residue.needsReset = true }
+        let gtid = session.statementEnded(end)
+        let hidesTransaction = session.hidesTransaction(in: end.sessionChange)
         let more = end.status.contains(.moreResults)
-        switch requests[answeredCount].kind {
+        switch requests.firstKind {
         case .execution(let statement): statement.hasCursor = end.status.contains(.cursorExists)
         case .fetch(let statement): if end.status.contains(.lastRowSent) { statement.hasCursor = false }
         case .query, .preparation, .fieldList: break
@@ -302,25 +237,25 @@ package final class MariaDBConnection: ChannelHandler {
     }
 
     private func finishRequest() {
-        answeredCount += 1
+        requests.firstWasAnswered()
         expectNextReply()
     }
 
     private func handlePrepared(_ statement: PreparedStatement, _ sink: any ResultSink<DatabaseError>) {
-        if case .preparation(let here) = requests[answeredCount].kind {
+        if case .preparation(let here) = requests.firstKind {
             (here.id, here.columns) = (statement.id, statement.columns)
             cacheStatement(here)
         }
         finishRequest()
         var statement = statement
-        statement.database = database
+        statement.database = session.database
         sink.prepared(statement)
         sink.ended(ResultEnd(warnings: UInt64(statement.warnings), status: status))
     }
 
     /// If PREPARE failed, the pipelined EXECUTE fails too. Returns the error of the PREPARE, which names the cause.
     private func causeOfFailure(_ error: DatabaseError) -> DatabaseError {
-        switch requests[answeredCount].kind {
+        switch requests.firstKind {
         case .query, .fetch, .fieldList: return error
         case .preparation(let statement):
             statement.prepareError = error
@@ -329,31 +264,10 @@ package final class MariaDBConnection: ChannelHandler {
         }
     }
 
-    private func applySessionChange(_ change: SessionChange) {
-        if let mode = change.sqlMode { sqlMode = mode }
-        for (name, value) in change.variables {
-            sessionVariables[name] = value
-            if name == "character_set_connection" || name == "collation_connection" { collationChangeCount += 1 }
-        }
-        if let schema = change.schema { database = schema.isEmpty ? nil : schema }
-    }
-
     private func reportFailure(_ error: DatabaseError, _ sink: any ResultSink<DatabaseError>) {
         // The server closes the connection after these errors and answers no further pipelined request.
         if error.lostConnection { closeWithError(DatabaseError.connectionLost) }
         sink.failed(error)
-    }
-
-    /// Removes answered requests in batches, because many are answered at once.
-    private func removeAnsweredRequests() {
-        if answeredCount == requests.count {
-            requests.removeAll(keepingCapacity: requests.capacity <= 64)
-        } else if answeredCount >= 64 {
-            requests.removeSubrange(..<answeredCount)
-        } else {
-            return
-        }
-        answeredCount = 0
     }
 
     // MARK: Flow control
@@ -394,9 +308,8 @@ package final class MariaDBConnection: ChannelHandler {
 
     private func failAll(_ error: DatabaseError) {
         transaction?.connectionEnded()
-        let left = requests[answeredCount...]
-        answeredCount = requests.count
-        removeAnsweredRequests()
+        let left = requests.takeAll()
+        requests.removeAnswered()
         let sent = channel.totalBytesSent
         // A request that was at least partly sent may have run. The server never saw the others.
         for run in left { run.sink.failed(run.streamOffset < sent ? error : DatabaseError.closed) }
@@ -411,9 +324,9 @@ package final class MariaDBConnection: ChannelHandler {
         guard isOpen else { return }
         transaction?.connectionEnded()
         if isIdle { channel.sendBestEffort(PacketWriter.framed([Command.quit], sequence: 0)) }
-        answeredCount = requests.count
+        requests.takeAll()
         channel.close()
         // Break the reference cycle with sinks that retain the connection.
-        removeAnsweredRequests()
+        requests.removeAnswered()
     }
 }

@@ -24,7 +24,7 @@ struct PreparedStatementCache {
         let database: [UInt8]?
         let sqlMode: String?
         let charset: String?
-        /// See `MariaDBConnection.collationChangeCount`.
+        /// See `ReportedSession.collationChangeCount`.
         let collationChangeCount: UInt
         /// The client's statement ID, for a statement that may open a cursor.
         var cursorStatementID: UInt32?
@@ -92,12 +92,12 @@ enum Command {
 /// Server-side prepared statements.
 extension MariaDBConnection {
     func prepare(_ sql: [UInt8], _ sink: any ResultSink<DatabaseError>) {
-        send(Command.prepare, sql, .preparation(ServerPreparedStatement(cacheKey(sql, in: database))), sink)
+        send(Command.prepare, sql, .preparation(ServerPreparedStatement(cacheKey(sql, in: session.database))), sink)
     }
 
     /// Executes the statement with `values`, preparing it first if this connection has not done so.
     func execute(_ sql: [UInt8], with values: StatementValues, _ sink: any ResultSink<DatabaseError>) {
-        let schema = values.database ?? database
+        let schema = values.database ?? session.database
         var key = cacheKey(sql, in: schema)
         key.cursorStatementID = values.cursorStatementID
         let statement = statementCache.find(key) ?? sendPipelinedPrepare(key, sink)
@@ -116,7 +116,7 @@ extension MariaDBConnection {
     /// Sends PREPARE without waiting for the reply. The EXECUTE that follows refers to the most recently prepared statement.
     private func sendPipelinedPrepare(_ key: PreparedStatementCache.Key, _ sink: any ResultSink<DatabaseError>) -> ServerPreparedStatement {
         let statement = ServerPreparedStatement(key)
-        let here = database
+        let here = session.database
         if let schema = key.database, schema != here { query(SQLText.useStatement(schema)) { _ in } }
         send(Command.prepare, key.sql, .preparation(statement), IgnoredReply())
         if let here, let schema = key.database, schema != here { query(SQLText.useStatement(here)) { _ in } }
@@ -125,8 +125,8 @@ extension MariaDBConnection {
 
     private func cacheKey(_ sql: [UInt8], in schema: [UInt8]?) -> PreparedStatementCache.Key {
         PreparedStatementCache.Key(
-            sql: sql, database: schema, sqlMode: sqlMode, charset: sessionVariables["character_set_client"],
-            collationChangeCount: collationChangeCount)
+            sql: sql, database: schema, sqlMode: session.sqlMode, charset: session.variables["character_set_client"],
+            collationChangeCount: session.collationChangeCount)
     }
 
     /// Caches a statement that the server has prepared and closes the one that it evicts.

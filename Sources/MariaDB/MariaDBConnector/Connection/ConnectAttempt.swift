@@ -103,7 +103,7 @@ package final class ConnectAttempt {
     private func makeConnection(_ login: AuthenticatedSocket) {
         do throws(SystemError) {
             let connection = try MariaDBConnection(loop, target, login)
-            connection.relayedExchange = relay == nil ? nil : packetLogin?.relayedExchange
+            connection.login.relayedExchange = relay == nil ? nil : packetLogin?.relayedExchange
             packetLogin = nil
             self.connection = connection
             runSetupStatements(connection, target.allSetupStatements)

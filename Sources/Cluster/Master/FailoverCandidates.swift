@@ -1,0 +1,75 @@
+package import ClusterModel
+package import Consensus
+
+/// Decides which slaves could replace the master now.
+package struct FailoverCandidates {
+    let master: NodeID
+    let configuration: Configuration
+    let slaves: [SlaveSummary]
+    /// The position of the epoch's marker while the master is taking over, and nil afterwards.
+    var takeoverEnd: Position?
+
+    /// The most up-to-date voter among the slaves that report a healthy state, and may take over without an operator.
+    package var best: Member? {
+        // During a takeover, a slave that lacks part of this node's log could depose this node but could not win.
+        let able: [SlaveSummary] = voters.filter {
+            $0.state.isReplicating && $0.received >= takeoverEnd ?? .start && !$0.hasManualFailover
+        }
+        return mostUpToDate(of: able)
+    }
+
+    /// During a takeover: the best candidate, if it has applied the whole log.
+    var bestIfCaughtUp: Member? {
+        guard let takeoverEnd, let best else { return nil }
+        return slaves.contains { $0.member.id == best.id && $0.applied >= takeoverEnd } ? best : nil
+    }
+
+    /// The applied positions of the slaves that could be elected if this master failed now.
+    var electable: [NodeID: Position] {
+        let voting: [SlaveSummary] = slaves.filter { $0.hasMatchingLog && configuration.voters.contains($0.member.id) }
+        guard takeoverEnd == nil, voting.count >= configuration.majoritySize else { return [:] }
+        let able: [SlaveSummary] = voting.filter { !$0.isWitness && $0.state.isReplicating }
+        return Dictionary(able.map { ($0.member.id, $0.applied) }, uniquingKeysWith: max)
+    }
+
+    /// Returns the error for a switchover to slave `id` if its database cannot apply the log.
+    package func applyFailure(of id: NodeID) -> ReplyError? {
+        guard let reason = slaves.first(where: { $0.member.id == id })?.applyFailureReason else { return nil }
+        return ReplyError(
+            .notReady,
+            "node \(id) can't be master now, since it is apply-failed: \(reason). Its .status shows the remedy; "
+                + ".switchover without a node chooses one that can apply")
+    }
+
+    /// Returns the switchover target: the node `id`, or the most up-to-date slave if `id` is nil.
+    package func switchoverTarget(_ id: NodeID?) throws(ReplyError) -> Member {
+        guard let id else { return try anyTarget() }
+        guard id != master else { throw ReplyError(.badRequest, "node \(master) is master already") }
+        guard let found = configuration.member(id) else {
+            throw ReplyError(.unknownNode, "no node \(id) that could be master; .nodes lists the slaves")
+        }
+        guard voters.contains(where: { $0.member.id == id }) else {
+            throw ReplyError(
+                .notReady, "node \(id) can't be master now: it must vote and be streaming; .nodes shows its state")
+        }
+        if let error = applyFailure(of: id) { throw error }
+        return found
+    }
+
+    private func anyTarget() throws(ReplyError) -> Member {
+        if let best = mostUpToDate(of: voters.filter { $0.applyFailureReason == nil }) { return best }
+        let failures: [String] = voters.compactMap { slave in
+            slave.applyFailureReason.map { "; node \(slave.member.id) is apply-failed: \($0)" }
+        }
+        throw ReplyError(
+            .notReady, "no slave could be master now: none votes, is streaming and can apply\(failures.first ?? "")")
+    }
+
+    private var voters: [SlaveSummary] {
+        slaves.filter { $0.hasMatchingLog && configuration.member($0.member.id)?.kind == .voter }
+    }
+
+    private func mostUpToDate(of slaves: [SlaveSummary]) -> Member? {
+        slaves.max { $0.isBehind($1) }.flatMap { configuration.member($0.member.id) }
+    }
+}

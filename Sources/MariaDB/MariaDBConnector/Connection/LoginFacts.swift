@@ -1,0 +1,31 @@
+import MySQLProtocol
+
+/// What a connection's login has shown about its account.
+package struct LoginFacts {
+    /// The challenge and response of the client's relayed login.
+    var relayedExchange: RelayedExchange?
+    /// Whether the account's password has expired and must be changed before any other statement.
+    package internal(set) var isPasswordExpired: Bool = false
+    /// See `VerifiedLogin.requiresOnlyPassword`.
+    var requiresOnlyPassword: Bool = false
+    /// The account's stored `ed25519` or `parsec` credential. The client can derive the same value from its password,
+    /// which the node does not know.
+    package internal(set) var verifiedCredential: [UInt8]?
+    /// The pool's privilege generation at the time the connection was opened.
+    var privilegeGeneration: UInt64 = 0
+
+    /// Whether the pool is unable to open another connection with this login.
+    package var isIrreplaceable: Bool { relayedExchange != nil || isPasswordExpired }
+
+    /// Recovers the password's SHA-1 from a relayed login and the account's `CREATE USER`, if possible, so that the
+    /// pool can open more connections.
+    mutating func recoverPasswordHash(by definition: String) -> [UInt8]? {
+        guard let shown = relayedExchange, shown.plugin == NativePassword.plugin else { return nil }
+        let candidates = NativePassword.storedHashes(in: definition).lazy.compactMap {
+            NativePassword.recoverPasswordSHA1(shown.clientResponse, salt: shown.salt, hash: $0)
+        }
+        guard let hash: [UInt8] = shown.clientResponse.isEmpty ? [] : candidates.first else { return nil }
+        relayedExchange = nil
+        return hash
+    }
+}

@@ -1,0 +1,61 @@
+package import ClusterModel
+package import MySQLProtocol
+
+/// The state of a connection's session that the server reports through session tracking.
+///
+/// This is a class, so that reading one value from another module does not copy the others.
+package final class ReportedSession {
+    package private(set) var sqlMode: String?
+    /// The tracked session variables other than `sql_mode`. A variable is missing until it has been set or read.
+    package private(set) var variables: [String: String] = [:]
+    /// The number of times that the collation may have changed. The server does not report it after SET NAMES.
+    private(set) var collationChangeCount: UInt = 0
+    package private(set) var database: [UInt8]?
+    /// The last `@@last_gtid`.
+    package private(set) var lastGTID: GTID?
+    private var transactionTracker: TransactionTracker = TransactionTracker()
+
+    package var transactionWrites: TransactionWrites { transactionTracker.writes }
+
+    /// Records the value of a session variable whose last change the server has not reported.
+    package func record(variable name: String, _ value: String?) {
+        if name == "sql_mode" { sqlMode = value } else { variables[name] = value }
+    }
+
+    /// After a call to another database's routine, the server reports a change to the same schema. That report hides
+    /// any other change of state.
+    func isAmbiguous(_ change: SessionChange) -> Bool { change.schema.map { $0 == database ?? [] } ?? false }
+
+    /// Whether the server reports the transaction's state only because the node has asked for it.
+    func hidesTransaction(in change: SessionChange) -> Bool {
+        change.transactionWrites != nil && variables[TransactionTracker.variable] == nil
+    }
+
+    /// Returns the GTID of what the statement committed, if anything.
+    func statementEnded(_ end: StatementEnd) -> GTID? {
+        if end.status.contains(.sessionChanged) { apply(end.sessionChange) }
+        transactionTracker.replied(end.sessionChange, inTransaction: end.status.contains(.inTransaction))
+        // MariaDB 11.8 repeats the last GTID when a statement sets a variable such as `timestamp`.
+        guard let gtid = end.sessionChange.gtid, gtid != lastGTID else { return nil }
+        lastGTID = gtid
+        return gtid
+    }
+
+    func statementFailed() { transactionTracker.failed() }
+
+    /// A reset leaves the default database unchanged.
+    func connectionWasReset() {
+        sqlMode = nil
+        variables = [:]
+        lastGTID = nil
+    }
+
+    private func apply(_ change: SessionChange) {
+        if let mode = change.sqlMode { sqlMode = mode }
+        for (name, value) in change.variables {
+            variables[name] = value
+            if name == "character_set_connection" || name == "collation_connection" { collationChangeCount += 1 }
+        }
+        if let schema = change.schema { database = schema.isEmpty ? nil : schema }
+    }
+}
