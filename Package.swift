@@ -50,9 +50,12 @@ func program(_ path: String, _ imports: [String], named: String? = nil) -> Targe
     .executableTarget(name: named ?? name(path), dependencies: dependencies(imports), path: path, swiftSettings: settings)
 }
 
-func tests(_ path: String, _ imports: [String], exclude: [String] = [], resources: [Resource]? = nil, runs: [String] = []) -> Target {
+func tests(_ path: String, _ imports: [String], exclude: [String] = [], resources: [Resource]? = nil, runs: [String] = [], named: String? = nil)
+    -> Target
+{
     .testTarget(
-        name: name(path), dependencies: dependencies(imports + runs), path: path, exclude: exclude, resources: resources, swiftSettings: settings)
+        name: named ?? name(path), dependencies: dependencies(imports + runs), path: path, exclude: exclude, resources: resources,
+        swiftSettings: settings)
 }
 
 func library(_ path: String, pkgConfig: String, apt: String) -> Target {
@@ -248,7 +251,7 @@ let tools: [Target] = [
     pure("Tests/Simulator/Simulation", ["ClusterModel", "Consensus"], settings: simulated),
     program("Tests/Faults/Campaign", ["ArgumentParser", "CampaignCore", "ClusterHarness", "ClusterModel"], named: "campaign"),
     pure("Tests/Faults/CampaignCore", ["Consensus"]),
-    module("Tests/ClusterHarness", ["CMariaDB", "CSystem", "ClusterModel", "EventLoop", "TLS", "TextProtocol"]),
+    module("Tests/Support/ClusterHarness", ["CMariaDB", "CSystem", "ClusterModel", "EventLoop", "TLS", "TextProtocol"]),
     program(
         "Tests/Compatibility/ServerSuite/Suite",
         [
@@ -259,7 +262,7 @@ let tools: [Target] = [
     pure("Tests/Compatibility/ServerSuite/SuiteCore", []),
 ]
 
-/// This program links only with libFuzzer's runtime, which scripts/fuzz.sh supplies.
+/// This program links only with libFuzzer's runtime, which scripts/test/fuzz.sh supplies.
 let fuzzer: Target = program(
     "Tests/Fuzz/Fuzz",
     [
@@ -269,91 +272,96 @@ let fuzzer: Target = program(
 
 let testTargets: [Target] = [
     module(
-        "Tests/TestSupport",
+        "Tests/Support/ComponentHarness",
         [
             "ClusterModel", "Consensus", "DataDirectory", "EventLoop", "LocalDatabase", "Logging", "MariaDBConnector", "MariaDBServer", "NodeConfig",
             "NodeCore", "NodeLogging", "SystemIO",
         ]),
     tests(
-        "Tests/AdministrationTests",
-        ["AdminAPI", "ClusterModel", "JoinTokens", "Maintenance", "NodeConfig", "Provisioning", "SystemIO", "Telemetry", "TextProtocol"]),
-    tests("Tests/ArchitectureTests", ["ClusterModel", "LocalDatabase", "Telemetry"]),
-    tests(
-        "Tests/BackupTests", ["BackupRepository", "BinlogFormat", "BlockingClient", "ClusterModel", "Digests", "NodeConfig", "StatementGate"],
-        exclude: ["Golden"]),
-    tests("Tests/ImportTests", ["AdminAPI", "BlockingClient", "ClusterModel", "Digests", "Import"]),
-    tests("Tests/BinlogFormatTests", ["BinlogFormat", "ClusterModel"], resources: [.copy("Golden")]),
-    tests("Tests/CampaignTests", ["CampaignCore"]),
-    tests("Tests/ClusterModelTests", ["ClusterModel"]),
-    tests(
-        "Tests/ClusterTests",
+        "Tests/Cluster",
         [
             "CMariaDB", "ClusterHarness", "ClusterModel", "Consensus", "Digests", "MySQLProtocol", "Replication",
             "TextProtocol",
         ],
-        runs: ["ddbnode"]),
+        runs: ["ddbnode"], named: "ClusterTests"),
     tests(
-        "Tests/CompatibilityTests",
+        "Tests/Component/Cluster/MasterTests",
+        [
+            "ClusterModel", "Consensus", "EventLoop", "LocalDatabase", "MariaDBConnector", "Master", "NodeConfig", "NodeCore", "PeerTransport",
+            "Replication", "Snapshots", "SystemIO", "ComponentHarness", "TextProtocol",
+        ]),
+    tests(
+        "Tests/Component/Cluster/PeerTransportTests",
+        ["ClusterModel", "Consensus", "DataDirectory", "EventLoop", "NodeConfig", "NodeCore", "PeerProtocol", "PeerTransport", "ComponentHarness"]),
+    tests(
+        "Tests/Component/Cluster/SlaveTests",
+        [
+            "BinlogFormat", "ClusterModel", "DataDirectory", "Digests", "EventLoop", "LocalDatabase", "Logging", "MariaDBConnector", "NodeLogging",
+            "Replication",
+            "ReplicationLog", "Slave", "ComponentHarness",
+        ]),
+    tests(
+        "Tests/Component/Cluster/SnapshotsTests",
+        ["ClusterModel", "EventLoop", "Replication", "ReplicationLog", "Snapshots", "ComponentHarness", "TextProtocol"]),
+    tests("Tests/Component/MariaDB/LocalDatabaseTests", ["LocalDatabase"]),
+    tests(
+        "Tests/Component/MariaDB/MariaDBConnectorTests",
+        ["BinlogFormat", "ClusterModel", "EventLoop", "MariaDBConnector", "MySQLProtocol", "StatementGate", "SystemIO", "ComponentHarness"]),
+    tests(
+        "Tests/Component/MariaDB/MariaDBServerTests", ["ClusterModel", "LocalDatabase", "MariaDBServer", "MySQLProtocol", "NodeConfig", "SystemIO"]),
+    tests("Tests/Component/Platform/DigestsTests", ["Digests"]),
+    tests("Tests/Component/Platform/EventLoopTests", ["EventLoop", "SystemIO", "ComponentHarness"]),
+    tests("Tests/Component/Platform/NodeLoggingTests", ["EventLoop", "NodeLogging", "ComponentHarness"]),
+    tests("Tests/Component/Platform/SystemIOTests", ["SystemIO"]),
+    tests(
+        "Tests/Component/Sessions/SessionRuntimeTests",
+        [
+            "AdminAPI", "AdminService", "Authentication", "ClusterModel", "ConsistencyCheck", "EventLoop", "LocalDatabase", "Logging",
+            "MariaDBConnector", "MySQLProtocol", "NodeConfig", "NodeCore", "NodeLogging", "PeerProtocol", "SessionRuntime", "StatementGate",
+            "ComponentHarness", "TextFrontEnd", "TextProtocol",
+        ]),
+    tests(
+        "Tests/Component/Storage/StorageTests",
+        [
+            "BinlogFormat", "ClusterModel", "Consensus", "DataDirectory", "Digests", "EventLoop", "LocalDatabase", "MariaDBConnector", "NodeCore",
+            "Replication", "ReplicationLog", "SystemIO", "ComponentHarness",
+        ]),
+    tests("Tests/Unit/ArchitectureTests", ["ClusterModel", "LocalDatabase", "Telemetry"]),
+    tests("Tests/Unit/Cluster/BackupMachineTests", ["BackupMachine", "ClusterModel"]),
+    tests("Tests/Unit/Cluster/ConsensusTests", ["ClusterModel", "Consensus", "Simulation"]),
+    tests("Tests/Unit/Cluster/ReplicationTests", ["BinlogFormat", "ClusterModel", "Replication"]),
+    tests("Tests/Unit/Control/AdminAPITests", ["AdminAPI", "ClusterModel"]),
+    tests("Tests/Unit/Control/ConsoleTests", ["ClusterModel", "Console", "TextProtocol"]),
+    tests("Tests/Unit/Control/MaintenanceTests", ["AdminAPI", "ClusterModel", "Maintenance", "Telemetry"]),
+    tests(
+        "Tests/Unit/Control/ProvisioningTests", ["AdminAPI", "ClusterModel", "JoinTokens", "NodeConfig", "Provisioning", "SystemIO", "TextProtocol"]),
+    tests("Tests/Unit/Control/TableChecksumsTests", ["ClusterModel", "TableChecksums"]),
+    tests("Tests/Unit/Control/TelemetryTests", ["ClusterModel", "Consensus", "Telemetry"]),
+    tests("Tests/Unit/MariaDB/ImportMachineTests", ["AdminAPI", "ClusterModel", "ImportMachine"]),
+    tests("Tests/Unit/MariaDB/ImportTests", ["AdminAPI", "BlockingClient", "ClusterModel", "Digests", "Import"]),
+    tests("Tests/Unit/Model/ClusterModelTests", ["ClusterModel"]),
+    tests("Tests/Unit/Platform/NodeConfigTests", ["ClusterModel", "NodeConfig"]),
+    tests("Tests/Unit/Platform/TLSTests", ["EventLoop", "TLS"]),
+    tests("Tests/Unit/Protocols/BinlogFormatTests", ["BinlogFormat", "ClusterModel"], resources: [.copy("Golden")]),
+    tests("Tests/Unit/Protocols/HTTPProtocolTests", ["HTTPProtocol"]),
+    tests("Tests/Unit/Protocols/MySQLProtocolTests", ["ClusterModel", "MySQLProtocol"], resources: [.copy("Golden")]),
+    tests("Tests/Unit/Protocols/TextProtocolTests", ["AdminAPI", "ClusterModel", "TextProtocol"]),
+    tests(
+        "Tests/Unit/ReleasedFormatTests",
         [
             "ClusterModel", "Consensus", "DataDirectory", "EventLoop", "MariaDBConnector", "NodeConfig", "PeerProtocol", "PeerTransport",
             "Replication", "ReplicationLog", "SessionRuntime", "TableChecksums", "Telemetry",
         ], exclude: ["Golden"]),
-    tests("Tests/ConsensusTests", ["ClusterModel", "Consensus", "Simulation"]),
-    tests("Tests/ConsoleTests", ["ClusterModel", "Console", "TextProtocol"]),
-    tests("Tests/DigestsTests", ["Digests"]),
-    tests("Tests/EventLoopTests", ["EventLoop", "SystemIO", "TestSupport"]),
-    tests("Tests/HTTPProtocolTests", ["HTTPProtocol"]),
-    tests("Tests/LoadGeneratorTests", ["LoadGeneratorCore"]),
+    tests("Tests/Unit/Sessions/MySQLFrontEndTests", ["ClusterModel", "MySQLFrontEnd", "MySQLProtocol", "TextProtocol"]),
+    tests("Tests/Unit/Sessions/SessionMachineTests", ["ClusterModel", "Consensus", "MySQLProtocol", "SessionMachine", "StatementGate"]),
+    tests("Tests/Unit/Sessions/StatementGateTests", ["ClusterModel", "StatementGate"]),
     tests(
-        "Tests/MariaDBConnectorTests",
-        ["BinlogFormat", "ClusterModel", "EventLoop", "MariaDBConnector", "MySQLProtocol", "StatementGate", "SystemIO", "TestSupport"]),
-    tests("Tests/MariaDBServerTests", ["ClusterModel", "LocalDatabase", "MariaDBServer", "MySQLProtocol", "NodeConfig", "SystemIO"]),
-    tests(
-        "Tests/MasterTests",
-        [
-            "ClusterModel", "Consensus", "EventLoop", "LocalDatabase", "MariaDBConnector", "Master", "NodeConfig", "NodeCore", "PeerTransport",
-            "Replication", "Snapshots", "SystemIO", "TestSupport", "TextProtocol",
-        ]),
-    tests("Tests/MySQLFrontEndTests", ["ClusterModel", "MySQLFrontEnd", "MySQLProtocol", "TextProtocol"]),
-    tests("Tests/MySQLProtocolTests", ["ClusterModel", "MySQLProtocol"], resources: [.copy("Golden")]),
-    tests("Tests/NodeConfigTests", ["ClusterModel", "NodeConfig"]),
-    tests("Tests/NodeLoggingTests", ["EventLoop", "NodeLogging", "TestSupport"]),
-    tests("Tests/LocalDatabaseTests", ["LocalDatabase"]),
-    tests(
-        "Tests/StorageTests",
-        [
-            "BinlogFormat", "ClusterModel", "Consensus", "DataDirectory", "Digests", "EventLoop", "LocalDatabase", "MariaDBConnector", "NodeCore",
-            "Replication", "ReplicationLog", "SystemIO", "TestSupport",
-        ]),
-    tests(
-        "Tests/PeerTransportTests",
-        ["ClusterModel", "Consensus", "DataDirectory", "EventLoop", "NodeConfig", "NodeCore", "PeerProtocol", "PeerTransport", "TestSupport"]),
-    tests("Tests/SessionMachineTests", ["ClusterModel", "Consensus", "MySQLProtocol", "SessionMachine", "StatementGate"]),
-    tests("Tests/ReplicationTests", ["BinlogFormat", "ClusterModel", "Replication"]),
-    tests(
-        "Tests/SessionRuntimeTests",
-        [
-            "AdminAPI", "AdminService", "Authentication", "ClusterModel", "ConsistencyCheck", "EventLoop", "LocalDatabase", "Logging",
-            "MariaDBConnector", "MySQLProtocol", "NodeConfig", "NodeCore", "NodeLogging", "PeerProtocol", "SessionRuntime", "StatementGate",
-            "TestSupport", "TextFrontEnd", "TextProtocol",
-        ]),
-    tests(
-        "Tests/SlaveTests",
-        [
-            "BinlogFormat", "ClusterModel", "DataDirectory", "Digests", "EventLoop", "LocalDatabase", "Logging", "MariaDBConnector", "NodeLogging",
-            "Replication",
-            "ReplicationLog", "Slave", "TestSupport",
-        ]),
-    tests("Tests/SnapshotsTests", ["ClusterModel", "EventLoop", "Replication", "ReplicationLog", "Snapshots", "TestSupport", "TextProtocol"]),
-    tests("Tests/BackupMachineTests", ["BackupMachine", "ClusterModel"]),
-    tests("Tests/ImportMachineTests", ["AdminAPI", "ClusterModel", "ImportMachine"]),
-    tests("Tests/SystemIOTests", ["SystemIO"]),
-    tests("Tests/StatementGateTests", ["ClusterModel", "StatementGate"]),
-    tests("Tests/SuiteTests", ["SuiteCore", "TableChecksums"]),
-    tests("Tests/TLSTests", ["EventLoop", "TLS"]),
-    tests("Tests/TableChecksumsTests", ["ClusterModel", "TableChecksums"]),
-    tests("Tests/TelemetryTests", ["ClusterModel", "Consensus", "Telemetry"]),
-    tests("Tests/TextProtocolTests", ["AdminAPI", "ClusterModel", "TextProtocol"]),
+        "Tests/Unit/Storage/BackupRepositoryTests",
+        ["BackupRepository", "BinlogFormat", "BlockingClient", "ClusterModel", "Digests", "NodeConfig", "StatementGate"],
+        exclude: ["Golden"]),
+    tests("Tests/Unit/Tools/CampaignTests", ["CampaignCore"]),
+    tests("Tests/Unit/Tools/LoadGeneratorTests", ["LoadGeneratorCore"]),
+    tests("Tests/Unit/Tools/ServerSuiteTests", ["SuiteCore", "TableChecksums"]),
 ]
 
 let package = Package(

@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 # Compares ddbnode with plain MariaDB set-ups of the same settings, side by side on this machine, and tries its limits.
 set -euo pipefail
-source "$(dirname "$0")/common.sh"
-source "$root/Tests/Harness/harness.sh"
+source "$(dirname "$0")/lib/common.sh"
+source "$root/Tests/Support/ScriptHarness/harness.sh"
 for part in measure servers selects mysql loops writes tls replication failover backlog peers replay archive snapshots node limits; do source "$root/Tests/Benchmarks/Scripts/$part.sh"; done
 
 usage() {

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # A cluster of three nodes on this machine. Which one is master changes; the names master, slave1 and slave2 go by what they are now.
 set -euo pipefail
-source "$(dirname "$0")/common.sh"
+source "$(dirname "$0")/lib/common.sh"
 
 usage() {
     cat <<TEXT

@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 # Builds ddbnode and installs it with its manual, shell completions and systemd unit.
 set -euo pipefail
-# shellcheck source=scripts/common.sh
-source "$(dirname "$0")/common.sh"
+# shellcheck source=scripts/lib/common.sh
+source "$(dirname "$0")/lib/common.sh"
 
 usage() {
     cat <<TEXT
@@ -41,7 +41,7 @@ trap 'rm -rf "$stage"' EXIT
 mkdir -p "$stage"/{bin,lib/{systemd/system,sysusers.d},share/{man/man1,doc/ddbnode,bash-completion/completions,fish/vendor_completions.d,zsh/site-functions}}
 install -m 755 "$binary" "$stage/bin/ddbnode"
 strip --remove-section=.comment --remove-section=.note "$stage/bin/ddbnode"
-python3 "$root/scripts/manpages.py" "$binary" "$stage/share/man/man1"
+python3 "$root/scripts/lib/manpages.py" "$binary" "$stage/share/man/man1"
 "$binary" --generate-completion-script bash | sed '1{/^#!/d}' >"$stage/share/bash-completion/completions/ddbnode"
 "$binary" --generate-completion-script fish >"$stage/share/fish/vendor_completions.d/ddbnode.fish"
 "$binary" --generate-completion-script zsh >"$stage/share/zsh/site-functions/_ddbnode"

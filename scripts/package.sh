@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 # Builds the Debian package into .build/package/ and checks it with lintian.
 set -euo pipefail
-# shellcheck source=scripts/common.sh
-source "$(dirname "$0")/common.sh"
+# shellcheck source=scripts/lib/common.sh
+source "$(dirname "$0")/lib/common.sh"
 
 usage() {
     cat <<TEXT

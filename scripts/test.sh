@@ -1,50 +1,53 @@
 #!/usr/bin/env bash
 # Installs what is missing, lints, builds and runs the tests: all tiers, or those named.
 set -euo pipefail
-source "$(dirname "$0")/common.sh"
+source "$(dirname "$0")/lib/common.sh"
+
+default_parts='backup:manual backup:manual-s3 backup:tables migration:manual migration:adopt'
 
 usage() {
     cat <<TEXT
-usage: scripts/test.sh [--all] [--server 11.8] [tier ...]
+usage: scripts/test.sh [--all] [--server 11.8] [--minutes N] [tier ...]
+       scripts/test.sh --only PATTERN
 
-The default tiers:
-  lint      swift format, shellcheck, ruff and mypy
-  pure      the machines, parsers, tables and golden files: no process, no clock
-  database  event loop, connector, journal, relay endpoint and private server, on real sockets and mariadbd processes
-  cluster   whole clusters of real processes: replication, kills, the protocol
-  faults    scripts/faults.sh, short: a cluster under faults, and a check of all that clients were told
-  generated scripts/generated.sh with its fixed seeds: generated schemas and workloads, judged against stock servers
+The default tiers run every feature end to end at least once:
+  lint        swift format, shellcheck, ruff and mypy
+  unit        Tests/Unit: state machines, parsers and golden files, without servers
+  component   Tests/Component: single modules on real sockets, disks and mariadbd processes
+  cluster     Tests/Cluster: whole clusters of real processes
+  faults      Tests/Faults, short: a cluster under faults, and a check of all that clients were told
+  generated   Tests/Generated, with fixed seeds: generated schemas and workloads, judged against stock servers
+  $default_parts
 
 --all adds:
-  long      the slower suites of cluster tests, such as snapshots, rebuilds, witnesses, failovers with a backlog, TLS, HTTP and the manual's examples;
-            and that the simulator notices each rule that is broken on purpose
-  suite     scripts/suite.sh, short: some of MariaDB's own test files on a cluster and on a plain server, which must answer alike
-  drivers   scripts/compatibility.sh, short: some tests of Python's frameworks and of MariaDB's client library, through nodes and straight at a server
-  capture   scripts/capture.sh: nothing can be read in the traffic of a busy cluster; needs root
-  benchmark some of scripts/benchmark.sh, too short for figures: that it runs to its end and no answer is missing or wrong
-  upgrade   scripts/upgrade.sh: the data directories of released commits, and a rolling upgrade under writes
-  options   scripts/options.sh: each common mariadbd option works on a cluster or is refused
-  11.8      the database, cluster and long tiers on MariaDB 11.8, in a Debian 13 root; needs root
-  release   the cluster and long tiers on the release binary
-  backup    scripts/backup.sh: backups to a directory and to MinIO, under faults, and restores of tables and clusters
-  migration scripts/migration.sh: imports from MariaDB, Galera and MySQL, also under kills, and adoptions
-  deployment scripts/deployment.sh: the package under systemd, the container's entry point, the Helm chart and the Spider example; needs root
-  watching  scripts/monitoring.sh, short: Prometheus, a browser and HAProxy through a slave's lag and a failover
-  fuzz      scripts/fuzz.sh, a minute each: the parsers of what comes from outside
+  long        the suites of Tests/Cluster that extend LongTier: rare faults and limits
+  backup      backups to a directory and to MinIO, under faults, and restores; backup:PART runs one part
+  migration   imports from MariaDB, Galera and MySQL, also under kills, and adoptions; migration:PART runs one part
+  suite       some of MariaDB's own test files on a cluster and on a plain server, which must answer alike
+  drivers     some tests of Python's frameworks and of MariaDB's client library, through nodes and at a plain server
+  capture     a check that nothing can be read in the traffic of a busy cluster; needs root
+  benchmark   a benchmark that is too short for figures, in which no answer may be missing or wrong
+  upgrade     the data directories of released commits, and a rolling upgrade under writes
+  options     a check that each common mariadbd option works on a cluster or is refused
+  11.8        the component, cluster and long tiers on MariaDB 11.8, in a Debian 13 root; needs root
+  release     the cluster and long tiers on the release binary
+  deployment  the package under systemd, the container's entry point, the Helm chart and the Spider example; needs root
+  watching    Prometheus, a browser and HAProxy through a slave's lag and a failover
+  fuzz        a minute for each parser of what comes from outside
 
---server 11.8 runs the database tier and all cluster tests, or the one that is named, on MariaDB 11.8. --help prints this text.
+  --only PATTERN  runs the Swift tests whose suite or name matches, such as WitnessTests or 'retention keeps'
+  --server 11.8   runs the component tier and all cluster tests, or the tier that is named, on MariaDB 11.8
+  --minutes N     starts no cluster suite and no part after N minutes, and lists those that it leaves out
+
+The scripts in scripts/test/ run one tier with more options. Each has --help.
 TEXT
 }
 
-pure='BackupMachineTests|ImportMachineTests|AdministrationTests|BackupTests|ImportTests|CompatibilityTests|ArchitectureTests|ClusterModelTests|StatementGateTests|SessionMachineTests|BinlogFormatTests|MySQLProtocolTests|TextProtocolTests|ReplicationTests|ConsensusTests|TableChecksumsTests|NodeConfigTests|ConsoleTests|LoadGeneratorTests|CampaignTests|SuiteTests|MySQLFrontEndTests|TLSTests|HTTPProtocolTests|TelemetryTests'
-database='SystemIOTests|DigestsTests|EventLoopTests|MariaDBServerTests|MariaDBConnectorTests|NodeLoggingTests|StorageTests|PeerTransportTests|SnapshotsTests|SlaveTests|MasterTests|SessionRuntimeTests|LocalDatabaseTests'
-long='Absences|AdminCommands|Aftermaths|Bootstrapping|BoundedFailover|ConsolesByFolder|Damages|Detours|Differential|Encryption|ExistingData|ExternalDatabasesFilled|Founding|Gaps|Guessing|HostileDrivers|LastStatements|Leaks|Limits|Losses|Manual|MemoryTables|Moves|Operators|OutcomesOfFaults|Plugins|Rebuilds|Repetition|Rights|Scripts|ServerSettings|SessionStates|SlowLinks|Snapshots|SnapshotsOfSlaves|StatementReplication|Strangers|Successions|Troubles|UnfitMasters|Verifying|Watches|Web|Witness'
-
-# Shell and Python files that are newer than these checks. scripts/lint-exempt.txt lists the older ones.
+# Shell and Python files that are newer than these checks. scripts/test/lint-exempt.txt lists the older ones.
 lint_scripts() {
     local tools=.build/lint-tools shell python
-    mapfile -t shell < <(find scripts Tests -name '*.sh' | grep -vxFf scripts/lint-exempt.txt)
-    mapfile -t python < <(find scripts Tests -name '*.py' | grep -vxFf scripts/lint-exempt.txt)
+    mapfile -t shell < <(find scripts Tests -name '*.sh' | grep -vxFf scripts/test/lint-exempt.txt)
+    mapfile -t python < <(find scripts Tests -name '*.py' | grep -vxFf scripts/test/lint-exempt.txt)
     if [ ! -x $tools/bin/mypy ]; then
         python3 -m venv $tools && $tools/bin/pip install --quiet --disable-pip-version-check 'ruff>=0.8,<1' 'mypy>=1.13,<3' ||
             fail "ruff and mypy could not be installed with pip"
@@ -58,7 +61,7 @@ lint() {
     say "== lint"
     swift format lint --strict --recursive --parallel Sources Tests Package.swift
     local script
-    for script in scripts/*.sh Tests/Benchmarks/Scripts/*.sh scripts/test/* .ci/run; do bash -n "$script"; done
+    for script in scripts/*.sh scripts/*/*.sh Tests/Benchmarks/Scripts/*.sh Tests/Support/bin/* .ci/run; do bash -n "$script"; done
     lint_scripts
     # Of 100.
     systemd-analyze security --offline=true --threshold=20 scripts/systemd/ddbnode.service >/dev/null || fail "the service is not confined as it should be"
@@ -74,29 +77,67 @@ build() {
     DDBNODE_STRICT=1 swift build "${lean[@]}" --build-tests >/dev/null
 }
 
-# Runs the tests that match a filter, one after another. Further arguments are a command that runs the test program.
-run() {
-    say "== $1"
-    local name=$1 filter=$2 log=.build/test-$1.log status=0
-    shift 2
-    NO_COLOR=1 "$@" "$root"/.build/debug/*PackageTests.xctest --testing-library swift-testing --no-parallel --filter "$filter" 2>&1 | tee "$log" |
-        grep --line-buffered -E '^(✔ Suite|✔ Test run|✘)|error:' || status=${PIPESTATUS[0]}
-    [ $status -eq 0 ] || fail "tier $name failed; all it printed is in $log"
+# Runs the test program. Its first arguments are a command that starts it, up to --.
+test_program() {
+    local runner=()
+    while [ "$1" != -- ]; do runner+=("$1"); shift; done
+    shift
+    NO_COLOR=1 "${runner[@]}" "$root"/.build/debug/*PackageTests.xctest --testing-library swift-testing --no-parallel "$@"
 }
 
-# A third of the cluster tests whose suite matches a lookahead. Each node has a database of its own, and their files are made once for each server version.
-cluster() {
-    local name=$1 files=$databases/${1%-*} chosen="^ClusterTests\\.$2"
-    local thirds=("${chosen}WholeClusters/[A-F]" "${chosen}WholeClusters/[G-R]" "$chosen(WholeClusters/[^A-R]|(?!WholeClusters))")
+# usage: run NAME FILTER [RUNNER...]   Runs the tests that match, one after another, and appends to the log of NAME.
+run() {
+    local log=.build/test-$1.log filter=$2
     shift 2
-    mkdir -p "$files"
-    DDBNODE_DATABASES=$files PATH=$root/scripts/test:$PATH run "$name" "${thirds[${name##*-}-1]}" "$@"
+    test_program "$@" -- --filter "$filter" 2>&1 | tee -a "$log" | grep --line-buffered -E '^(✔ Suite \w+Tests|✔ Test run|✘|➜)|error:'
+}
+
+# usage: targets NAME DIRECTORY [RUNNER...]   Runs the test targets under Tests/DIRECTORY.
+targets() {
+    say "== $1"
+    local names
+    names=$(find "Tests/$2" -type d -name '*Tests' -printf '%f\n' | paste -sd'|')
+    run "$1" "^($names)\\." "${@:3}" || fail "tier $1 failed; all it printed is in .build/test-$1.log"
+}
+
+# Whether there is time to start something. If not, its name is noted.
+has_time_for() {
+    [ -z "$minutes" ] || [ $SECONDS -lt $((minutes * 60)) ] || { say "$1" >>"$scratch/left-out"; return 1; }
+}
+
+# Lets nodes copy their first database files, which are made once for each server version.
+share_databases() {
+    export DDBNODE_DATABASES=$scratch/databases-$1 PATH=$root/Tests/Support/bin:$PATH
+    mkdir -p "$DDBNODE_DATABASES"
+}
+
+# usage: suites NAME-NUMBER 'TYPE...' [RUNNER...]   Runs the cluster suites that extend one of the types. All workers of one NAME share them.
+suites() {
+    say "== $1"
+    local name=$1 types=$2 all type suite status=0
+    shift 2
+    share_databases "${name%-*}"
+    all=$(test_program -- --list-tests | cut -d/ -f1,2 | sort -u)
+    for type in $types; do
+        grep -qF "ClusterTests.$type/" <<<"$all" || fail "no suite extends $type"
+        while read -r suite <&3; do
+            mkdir "$scratch/taken-${name%-*}-${suite#*/}" 2>/dev/null && has_time_for "${suite#*/}" || continue
+            run "$name" "^$suite/" "$@" | { grep -v '^✔ Test run' || true; } || status=1
+        done 3< <(grep -F "ClusterTests.$type/" <<<"$all")
+    done
+    [ $status -eq 0 ] || fail "tier $name failed; all it printed is in .build/test-$name.log"
+}
+
+only() {
+    share_databases only
+    [ "$(test_program -- --list-tests | grep -cE -- "$pattern")" -gt 0 ] || fail "no test matches $pattern"
+    run only "$pattern" || fail "a test failed; all it printed is in .build/test-only.log"
 }
 
 # A script that prints a report, which is shown in part.
 report() {
     say "== $1"
-    DDBNODE=$root/.build/debug/ddbnode "scripts/$1.sh" >".build/test-$1.log" || fail "tier $1 failed; its report is in .build/test-$1.log"
+    DDBNODE=$root/.build/debug/ddbnode "scripts/test/$1.sh" >".build/test-$1.log" || fail "tier $1 failed; its report is in .build/test-$1.log"
     tail -n "$2" ".build/test-$1.log"
 }
 
@@ -109,7 +150,7 @@ benchmark() {
 
 faults() {
     say "== faults"
-    DDBNODE=$root/.build/debug/ddbnode CAMPAIGN=$root/.build/debug/campaign scripts/faults.sh --short >.build/test-faults.log || {
+    DDBNODE=$root/.build/debug/ddbnode CAMPAIGN=$root/.build/debug/campaign scripts/test/faults.sh --short >.build/test-faults.log || {
         grep -E '^(seed|round|BROKEN)' .build/test-faults.log | cut -c 1-600 | head -n 16 >&2 || true
         fail "the fault campaign failed; what it printed is in .build/test-faults.log"
     }
@@ -118,7 +159,7 @@ faults() {
 
 suite() {
     say "== suite"
-    DDBNODE=$root/.build/debug/ddbnode SUITE=$root/.build/debug/suite scripts/suite.sh --short >.build/test-suite.log ||
+    DDBNODE=$root/.build/debug/ddbnode SUITE=$root/.build/debug/suite scripts/test/suite.sh --short >.build/test-suite.log ||
         fail "nodes and a plain server differ; what was found is in .build/test-suite.log"
     tail -n 12 .build/test-suite.log
 }
@@ -126,42 +167,43 @@ suite() {
 # Those that need no other language's tools.
 drivers() {
     say "== drivers"
-    DDBNODE=$root/.build/debug/ddbnode scripts/compatibility.sh --short sqlalchemy django client >.build/test-drivers.log ||
+    DDBNODE=$root/.build/debug/ddbnode scripts/test/compatibility.sh --short sqlalchemy django client >.build/test-drivers.log ||
         fail "drivers find nodes and a plain server different; what was found is in .build/test-drivers.log"
     tail -n 6 .build/test-drivers.log
 }
 
 capture() {
     say "== capture"
-    DDBNODE=$root/.build/debug/ddbnode scripts/capture.sh
+    DDBNODE=$root/.build/debug/ddbnode scripts/test/capture.sh
 }
 
 watching() {
     say "== watching"
-    DDBNODE=$root/.build/debug/ddbnode scripts/monitoring.sh metrics faults haproxy --minutes 0 --fault lag --fault failover --kills 1
+    DDBNODE=$root/.build/debug/ddbnode scripts/test/monitoring.sh metrics faults haproxy --minutes 0 --fault lag --fault failover --kills 1
 }
 
 part() {
     case $1 in
-        cluster-?) cluster "$1" "(?!WholeClusters/($long)\b)" env -u DDBNODE ;;
-        long-?) cluster "$1" "(?=WholeClusters/($long)\b)" env -u DDBNODE ;;
-        release-?) cluster "$1" "" env DDBNODE="$binary" ;;
-        11.8-cluster-?) cluster "$1" "" scripts/debian13.sh env -u DDBNODE ;;
-        11.8-database) run "$1" "^($database)\\." scripts/debian13.sh ;;
-        pure) run pure "^($pure)\\.(?!BrokenRuleTests)" ;;
-        long-rules) run long-rules '\.BrokenRuleTests' ;;
-        database) run database "^($database)\\." ;;
+        cluster-?) suites "$1" ClusterTier env -u DDBNODE ;;
+        long-?) suites "$1" LongTier env -u DDBNODE ;;
+        release-?) suites "$1" 'ClusterTier LongTier' env DDBNODE="$binary" ;;
+        11.8-cluster-?) suites "$1" 'ClusterTier LongTier' scripts/test/debian13.sh env -u DDBNODE ;;
+        11.8-component) targets "$1" Component scripts/test/debian13.sh ;;
+        unit) targets unit Unit ;;
+        component) targets component Component ;;
         upgrade) report upgrade 4 ;;
-        backup | migration) say "== $1"; DDBNODE=$root/.build/debug/ddbnode "scripts/$1.sh" ;;
-        deployment) say "== deployment"; scripts/deployment.sh ;;
+        backup | migration) say "== $1"; DDBNODE=$root/.build/debug/ddbnode "scripts/test/$1.sh" ;;
+        backup:* | migration:*) DDBNODE=$root/.build/debug/ddbnode "scripts/test/${1%:*}.sh" "${1#*:}" ;;
+        deployment) say "== deployment"; scripts/test/deployment.sh ;;
         generated) report generated 6 ;;
         options) report options 1 ;;
-        fuzz) say "== fuzz"; scripts/fuzz.sh --jobs $((3 * $(nproc))) ;;
+        fuzz) say "== fuzz"; scripts/test/fuzz.sh --jobs $((3 * $(nproc))) ;;
         *) "$1" ;;
     esac
 }
 
 begin() {
+    rm -f ".build/test-$1.log"
     part "$1" &
     running[$!]=$1
 }
@@ -177,7 +219,7 @@ leave_running() {
             wait "$pid" || status=$?
             case $status in
                 0) passed+=("${running[$pid]}"); say "== ${running[$pid]} has passed, $SECONDS s from the start" ;;
-                77) say "== skipped: ${running[$pid]}" ;;
+                77) skipped+=("${running[$pid]}") ;;
                 *) failed+=("${running[$pid]}") ;;
             esac
             unset "running[$pid]"
@@ -203,52 +245,53 @@ in_memory() {
 }
 
 cd "$root"
-default='lint pure database cluster faults generated'
+default='lint unit component cluster faults generated'
 all="$default long suite drivers capture benchmark upgrade options 11.8 release backup migration deployment watching fuzz"
 misused() { printf 'test.sh: %s\n\n' "$1" >&2; usage >&2; exit 2; }
-tiers= server=
+tiers= server= minutes= pattern=
 while [ $# -gt 0 ]; do
     case $1 in
         -h | --help) usage; exit 0 ;;
         --all) tiers+=" $all" ;;
         --server) [ "${2:-}" = 11.8 ] || misused "--server takes 11.8; without it, the tests use the installed server"; server=11.8-; shift ;;
+        --minutes) [[ ${2:-} =~ ^(0|[1-9][0-9]*)$ ]] || misused "--minutes takes a number"; minutes=$2; shift ;;
+        --only) [ -n "${2:-}" ] || misused "--only takes a pattern"; tiers+=" only" pattern=$2; shift ;;
+        backup:?* | migration:?*) tiers+=" $1" ;;
         *) [[ " $all " == *" $1 "* ]] || misused "there is no tier $1"; tiers+=" $1" ;;
     esac
     shift
 done
 if [ -n "$server" ]; then
-    for tier in ${tiers:=database cluster}; do [[ $tier == database || $tier == cluster ]] || misused "--server applies to database and cluster"; done
+    for tier in ${tiers:=component cluster}; do [[ $tier == component || $tier == cluster ]] || misused "--server applies to component and cluster"; done
 fi
-tiers=${tiers:-$default}
+tiers=${tiers:-$default $default_parts}
 wants() { [[ " $tiers " == *" $1 "* ]]; }
-# The longest first.
+# The workers of the cluster suites come last, because they fill whatever time the others leave.
 parts=()
-if wants long; then parts+=(long-{1,2,3} long-rules); fi
-if wants cluster; then parts+=("$server"cluster-{2,1}); fi
-if wants pure; then parts+=(pure); fi
-if wants database; then parts+=("$server"database); fi
-if wants cluster; then parts+=("$server"cluster-3); fi
-for name in generated faults upgrade options drivers suite benchmark capture; do ! wants $name || parts+=("$name"); done
-if wants 11.8; then parts+=(11.8-cluster-{1,2,3} 11.8-database); fi
+for name in generated faults upgrade options drivers suite benchmark capture unit only; do ! wants $name || parts+=("$name"); done
+if wants component; then parts+=("$server"component); fi
+if wants cluster; then parts+=("$server"cluster-{1,2,3}); fi
+if wants long; then parts+=(long-{1,2,3}); fi
+if wants 11.8; then parts+=(11.8-component 11.8-cluster-{1,2,3}); fi
 if wants release; then parts+=(release-{1,2,3}); fi
 # Consoles are tested in a terminal, and systemd says what it thinks of the service.
-packages+=(tmux systemd procps curl tzdata)
+packages+=(python3 tmux systemd procps curl tzdata)
 if wants lint; then packages+=(shellcheck python3-venv); fi
 # Before any server runs: these bring MariaDB's service, which is not to be set up beside them.
-if wants long || wants release || wants options; then packages+=(mariadb-server); fi
+if wants cluster || wants long || wants only || wants release || wants options; then packages+=(mariadb-server); fi
 if wants suite || wants drivers; then packages+=(mariadb-test mariadb-test-data); fi
 install_packages
 need_swift
 in_memory
 declare -A running=()
-passed=() failed=() databases=$(mktemp -d)
-trap 'end_children $$; rm -rf "$databases"' EXIT
+passed=() failed=() skipped=() scratch=$(mktemp -d)
+trap 'end_children $$; rm -rf "$scratch"' EXIT
 if wants lint; then lint; passed+=(lint); fi
-if [ ${#parts[@]} -gt 0 ] || wants watching || wants migration || wants backup; then build; fi
+if [ ${#parts[@]} -gt 0 ] || [[ $tiers =~ watching|migration|backup ]]; then build; fi
 if wants release; then build_release; fi
-if wants 11.8 || [ -n "$server" ]; then scripts/debian13.sh mariadbd --version; fi
+if wants 11.8 || [ -n "$server" ]; then scripts/test/debian13.sh mariadbd --version; fi
 # In the time that the others leave; what goes wrong is told when it is its turn.
-if wants fuzz; then chrt --idle 0 scripts/fuzz.sh --build >/dev/null 2>&1 & fi
+if wants fuzz; then chrt --idle 0 scripts/test/fuzz.sh --build >/dev/null 2>&1 & fi
 # They wait for timeouts much of the time.
 for name in "${parts[@]}"; do
     leave_running 2
@@ -257,8 +300,14 @@ done
 leave_running 0
 wait
 # These run alone, because they measure times or use all cores.
-for name in backup migration deployment watching fuzz; do if wants $name; then begin $name; leave_running 0; fi; done
+for name in $tiers; do
+    [[ $name =~ ^(backup|migration|deployment|watching|fuzz) ]] && has_time_for "$name" || continue
+    begin "$name"
+    leave_running 0
+done
 # The failures are repeated, because the output of other tiers has buried them.
 for name in "${failed[@]}"; do grep -s -m 8 -A 3 '^✘' ".build/test-$name.log" | cut -c 1-600 >&2 || true; done
 [ ${#failed[@]} -eq 0 ] || fail "failed: ${failed[*]}"
 say "== passed: ${passed[*]}"
+[ ${#skipped[@]} -eq 0 ] || say "== skipped, because this machine cannot run them: ${skipped[*]}"
+[ ! -s "$scratch/left-out" ] || say "== left out after $minutes minutes: $(paste -sd' ' "$scratch/left-out")"

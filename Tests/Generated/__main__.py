@@ -1,4 +1,4 @@
-"""The command line of scripts/generated.sh."""
+"""The command line of scripts/test/generated.sh."""
 
 import argparse
 import os
@@ -9,7 +9,7 @@ import sys
 import time
 from collections.abc import Callable, Iterator
 
-from Harness.checks import CheckError
+from ScriptHarness.checks import CheckError
 
 from . import admin, apply, breaks, kills, replay
 from .testbed import ServerCrashError
@@ -22,7 +22,7 @@ DEFAULT_SEEDS = {"apply": [7, 2], "replay": [32], "admin": [1], "breaks": [1]}
 
 def parse_arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(
-        prog="scripts/generated.sh", description="Runs generated schemas and workloads on real clusters, and judges them by independent oracles.",
+        prog="scripts/test/generated.sh", description="Runs generated schemas and workloads on real clusters, and judges them by independent oracles.",
         epilog="$DDBNODE names a binary to test instead of building one. The exit code is 0 if all is clean, 1 after a failure, and 2 for a wrong "
                "command line. Docs/Internals/Testing.md describes the oracles.")
     parser.add_argument("oracles", nargs="*", metavar="ORACLE", help=f"one of {', '.join(ORACLES)} (default: all)")
@@ -57,7 +57,7 @@ def attempt(title: str, command: str, test: Callable[[str, int], str], number: i
     try:
         result = test(os.environ["DDBNODE"], number)
     except (CheckError, OSError, subprocess.TimeoutExpired) as error:
-        print(f"FAILED {title}: {error}\nThis command repeats it: scripts/generated.sh {command}", flush=True)
+        print(f"FAILED {title}: {error}\nThis command repeats it: scripts/test/generated.sh {command}", flush=True)
         return False
     print(f"ok {title} ({time.monotonic() - start:.0f} s): {result}", flush=True)
     return True

@@ -6,8 +6,8 @@ from collections.abc import Callable
 from functools import partial
 from random import Random
 
-from Harness.checks import CheckError, require, wait
-from Harness.cluster import ROOT, Node
+from ScriptHarness.checks import CheckError, require, wait
+from ScriptHarness.cluster import ROOT, Node
 
 from . import settings
 from .client import Client

@@ -8,8 +8,8 @@ from collections.abc import Iterator
 from pathlib import Path
 from random import Random
 
-from Harness.checks import CheckError, require, wait
-from Harness.cluster import Node
+from ScriptHarness.checks import CheckError, require, wait
+from ScriptHarness.cluster import Node
 
 from .bundles import Bundler
 from .client import CONNECTION_LOST, Client

@@ -8,8 +8,8 @@ from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from random import Random
 
-from Harness.checks import CheckError, require
-from Harness.cluster import Node
+from ScriptHarness.checks import CheckError, require
+from ScriptHarness.cluster import Node
 
 from .client import Client
 from .testbed import connect, database_socket, testbed

@@ -9,7 +9,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from Harness.checks import require
+from ScriptHarness.checks import require
 
 Address = tuple[str, int] | Path
 Value = int | str | None

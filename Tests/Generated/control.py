@@ -4,7 +4,7 @@ import contextlib
 import tempfile
 from pathlib import Path
 
-from Harness.checks import wait
+from ScriptHarness.checks import wait
 
 from .client import Client
 from .contents import contents_at, differences

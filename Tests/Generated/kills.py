@@ -6,8 +6,8 @@ from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
 from random import Random
 
-from Harness.checks import require, wait
-from Harness.cluster import Node
+from ScriptHarness.checks import require, wait
+from ScriptHarness.cluster import Node
 
 from .client import Client, Reply
 from .testbed import PATIENCE_SECONDS, Testbed, connect, database_socket, testbed

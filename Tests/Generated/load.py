@@ -14,7 +14,7 @@ from functools import partial
 from pathlib import Path
 from random import Random
 
-from Harness.checks import CheckError, exit_on_failure, require, wait
+from ScriptHarness.checks import CheckError, exit_on_failure, require, wait
 
 from .bundles import Bundler
 from .client import Client

@@ -8,7 +8,7 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import TypeVar
 
-from Harness.checks import CheckError
+from ScriptHarness.checks import CheckError
 
 from .client import Client
 from .control import StockReplica

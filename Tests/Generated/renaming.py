@@ -7,7 +7,7 @@ those of the cluster. The renaming is the same for all replies and rows, so a va
 
 import re
 
-from Harness.checks import CheckError, require
+from ScriptHarness.checks import CheckError, require
 
 from .client import AUTOCOMMIT, IN_TRANS, Reply, Row
 from .contents import Contents, definition_differences

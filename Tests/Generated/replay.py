@@ -12,8 +12,8 @@ from pathlib import Path
 from random import Random
 from string import ascii_lowercase
 
-from Harness.checks import CheckError, require
-from Harness.cluster import Node
+from ScriptHarness.checks import CheckError, require
+from ScriptHarness.cluster import Node
 
 from .bundles import Bundler
 from .client import Client

@@ -10,8 +10,8 @@ import urllib.request
 from collections import Counter
 from collections.abc import Callable
 
-from Harness.checks import require, wait
-from Harness.cluster import Node
+from ScriptHarness.checks import require, wait
+from ScriptHarness.cluster import Node
 
 from .testbed import PATIENCE_SECONDS, Testbed, connect, write_mark
 

@@ -1,6 +1,6 @@
 """Scenarios for cluster settings, and for the SQL statements with which an operator administers the server."""
 
-from Harness.checks import require, wait
+from ScriptHarness.checks import require, wait
 
 from .client import Client
 from .scenarios import Operator

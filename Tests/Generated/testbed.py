@@ -9,11 +9,11 @@ from collections.abc import Collection, Iterator, Sequence
 from pathlib import Path
 from typing import Any
 
-from Harness.checks import CheckError, require, wait
-from Harness.cluster import PORTS, Cluster, Node, cluster
-from Harness.network import free_port
-from Harness.processes import spawn, stop
-from Harness.server import install_database, server_command
+from ScriptHarness.checks import CheckError, require, wait
+from ScriptHarness.cluster import PORTS, Cluster, Node, cluster
+from ScriptHarness.network import free_port
+from ScriptHarness.processes import spawn, stop
+from ScriptHarness.server import install_database, server_command
 
 from .client import Client, Reply
 

@@ -6,8 +6,8 @@ import re
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from Harness.checks import CheckError, require
-from Harness.cluster import Node
+from ScriptHarness.checks import CheckError, require
+from ScriptHarness.cluster import Node
 
 from .bundles import CONTROL
 from .client import AUTOCOMMIT, CONNECTION_LOST, IN_TRANS, Client, Reply

@@ -1,4 +1,4 @@
-/// The mariadbd options that are refused in `database.options`, with advice for each. `scripts/options.sh` tests the allowed ones on a cluster.
+/// The mariadbd options that are refused in `database.options`, with advice for each. `scripts/test/options.sh` tests the allowed ones on a cluster.
 package enum OptionRules {
     private struct Rule: Sendable {
         /// Option names. A name that ends in `*` stands for all options that begin with it.

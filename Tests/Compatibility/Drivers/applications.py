@@ -1,4 +1,4 @@
-"""Applications and tools, run as their users run them, each giving what came out: see scripts/compatibility.sh."""
+"""Applications and tools, run as their users run them, each giving what came out: see scripts/test/compatibility.sh."""
 import contextlib
 import html
 import os

@@ -16,9 +16,9 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Protocol
 
-from Harness.checks import CheckError, require, wait
-from Harness.cluster import Node
-from Harness.processes import Child, kill_group, spawn, start_ticks
+from ScriptHarness.checks import CheckError, require, wait
+from ScriptHarness.cluster import Node
+from ScriptHarness.processes import Child, kill_group, spawn, start_ticks
 
 HERE = Path(__file__).parent / "frameworks"
 JARS = [f"/usr/share/java/{name}.jar" for name in ("mariadb-java-client", "HikariCP", "slf4j-api", "slf4j-nop")]

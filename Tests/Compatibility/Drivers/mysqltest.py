@@ -1,4 +1,4 @@
-"""Runs MariaDB's `main` test files straight at a server and through the master's node, and compares what they print: see scripts/compatibility.sh."""
+"""Runs MariaDB's `main` test files straight at a server and through the master's node, and compares what they print: see scripts/test/compatibility.sh."""
 import argparse
 import collections
 import os
@@ -9,7 +9,7 @@ import subprocess
 import sys
 import time
 
-from Harness.checks import exit_on_failure
+from ScriptHarness.checks import exit_on_failure
 from servers import Servers, client
 
 HERE = pathlib.Path(__file__).parent
@@ -130,7 +130,7 @@ def differences(straight, through, folder):
 
 
 def known_differences():
-    """File, text in the statement, reason. scripts/suite.sh runs the same files by a program of its own."""
+    """File, text in the statement, reason. scripts/test/suite.sh runs the same files by a program of its own."""
     lines = (HERE.parent / "ServerSuite" / "known-differences.txt").read_text().splitlines()
     own = (HERE / "known-differences.txt").read_text().splitlines()
     lines += [line.removeprefix("mysqltest\t").replace("\t", " | ") for line in own if line.startswith("mysqltest\t")]

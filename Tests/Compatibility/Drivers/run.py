@@ -1,4 +1,4 @@
-"""Runs the tests of drivers twice, straight at a MariaDB server and through a node, and compares test by test: see scripts/compatibility.sh."""
+"""Runs the tests of drivers twice, straight at a MariaDB server and through a node, and compares test by test: see scripts/test/compatibility.sh."""
 import argparse
 import os
 import pathlib
@@ -12,7 +12,7 @@ import xml.etree.ElementTree as xml
 
 from drivers import Drivers
 from frameworks import Frameworks
-from Harness.checks import exit_on_failure
+from ScriptHarness.checks import exit_on_failure
 from servers import PASSWORD, USER, Servers, client, free_ports
 
 HERE = pathlib.Path(__file__).parent

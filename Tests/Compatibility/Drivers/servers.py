@@ -4,11 +4,11 @@ import pathlib
 import subprocess
 
 import drops
-from Harness.checks import wait
-from Harness.cluster import Node
-from Harness.network import free_port
-from Harness.processes import spawn, stop
-from Harness.server import install_database, server_command
+from ScriptHarness.checks import wait
+from ScriptHarness.cluster import Node
+from ScriptHarness.network import free_port
+from ScriptHarness.processes import spawn, stop
+from ScriptHarness.server import install_database, server_command
 
 USER, PASSWORD = "suite", "suite-password"
 DATABASES = ["test", "test_schema"]

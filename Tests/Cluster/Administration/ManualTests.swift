@@ -1,0 +1,66 @@
+import ClusterHarness
+import Testing
+
+extension ClusterTier {
+    /// Runs the examples of the operator's pages.
+    @Suite struct ManualTests {
+        private static let pages =
+            ["README.md"] + Files.names(in: repositoryRoot + "/Docs").filter { $0.hasSuffix(".md") }.sorted().map { "Docs/\($0)" }
+
+        /// Returns the fenced blocks of that language, each with its page and its number there.
+        private func blocks(_ language: String) -> [(page: String, number: Int, text: String)] {
+            Self.pages.flatMap { page in
+                let parts = (Files.text("\(repositoryRoot)/\(page)") ?? "").split(separator: "```", omittingEmptySubsequences: false)
+                return stride(from: 1, to: parts.count, by: 2).map { parts[$0] }.filter { $0.hasPrefix(language + "\n") }.enumerated().map {
+                    (page, $0 + 1, String($1.dropFirst(language.count + 1)))
+                }
+            }
+        }
+
+        @Test func `every shell block runs against the quick start's cluster, and prints what its page shows`() throws {
+            let cluster = try Cluster()
+            defer { cluster.remove() }
+            // The pages use ports 7001 to 7004, and the same 100 and 200 above.
+            var first = Ports.firstOfThree()
+            while first % 1000 > 700 { first = Ports.firstOfThree() }
+            let setup = """
+                export HOME=\(cluster.root) TMPDIR=\(cluster.root) PATH=\(cluster.root)/bin:$PATH no_proxy=127.0.0.1
+                export DDB_CLUSTER=\(cluster.root)/cluster DDBNODE=\(Processes.quoted(NodeProcess.binary)) DDB_PORT=\(first)
+                cd \(cluster.root)
+                """
+            func run(_ script: String) -> Processes.Ended { Processes.shell("\(setup)\ntimeout 180 bash -ec \(Processes.quoted(script))") }
+
+            let repository = Processes.quoted(repositoryRoot)
+            let links = run("mkdir bin; ln -s \"$DDBNODE\" bin/ddbnode; ln -s \(repository)/scripts \(repository)/node.json.example .")
+            try #require(links.code == 0, "\(links.output)")
+            defer { _ = run("ddbnode console 127.0.0.1:\(first + 3) -e .shutdown || true; scripts/cluster.sh destroy") }
+            let started = run("scripts/cluster.sh up")
+            try #require(started.code == 0, "\(started.output)")
+            let all = blocks("sh")
+            #expect(all.count > 25)
+            for (page, number, text) in all {
+                let ended = run(text.replacing(/\b7([012])0([1-4])\b/) { "\(first + (UInt16($0.1) ?? 0) * 100 + (UInt16($0.2) ?? 1) - 1)" })
+                try #require(ended.code == 0, "\(page):\n\(text)\n\(ended.output)")
+                try Files.write(ended.output, to: cluster.root + "/printed")
+                let checked = run("python3 -B \(repository)/Tests/Support/ScriptHarness/shown_output.py \(repository)/\(page) sh \(number) <printed")
+                #expect(checked.code == 0, "\(checked.output)")
+            }
+        }
+
+        @Test func `every configuration is accepted`() throws {
+            let cluster = try Cluster()
+            defer { cluster.remove() }
+            let all = blocks("json")
+            #expect(all.count > 5)
+            for (page, _, text) in all {
+                // The files that a configuration names must exist.
+                for name in text.matches(of: /\/etc\/ddbnode\/([\w.-]+)/) {
+                    try Files.write("a secret of sufficient length\n", to: "\(cluster.root)/\(name.1)")
+                }
+                try Files.write(text.replacing("/etc/ddbnode", with: cluster.root), to: cluster.root + "/node.json")
+                let ended = Processes.shell("\(Processes.quoted(NodeProcess.binary)) check-config \(cluster.root)/node.json")
+                #expect(ended.code == 0, "\(page):\n\(text)\n\(ended.output)")
+            }
+        }
+    }
+}

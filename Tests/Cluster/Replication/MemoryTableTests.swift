@@ -1,0 +1,102 @@
+import ClusterHarness
+import Testing
+
+extension ClusterTier {
+    /// Tables whose rows one node's restart takes from it alone.
+    @Suite struct MemoryTableTests {
+        private static let settings = ["failover": #"{"mode": "automatic", "electionTimeoutMs": 1000, "clientWaitMs": 20000}"#]
+
+        private func run(_ body: (Cluster) throws -> Void) throws {
+            try Cluster.run(Self.settings) { cluster in
+                try waitUntil("all vote") { try cluster.master.status("members") == "1=voter 2=voter 3=voter" }
+                let client = try cluster.master.connect()
+                try client.ok("CREATE DATABASE d")
+                try client.ok("CREATE TABLE d.kept (id INT PRIMARY KEY)")
+                try client.ok("CREATE TABLE d.`my rows` (id INT AUTO_INCREMENT PRIMARY KEY, v INT CHECK (v > 0)) ENGINE=MEMORY")
+                try client.ok("CREATE TABLE d.watched (id INT PRIMARY KEY) ENGINE=MEMORY")
+                try client.ok("CREATE TRIGGER d.seen AFTER INSERT ON d.watched FOR EACH ROW INSERT INTO d.kept VALUES (NEW.id)")
+                try client.ok("INSERT INTO d.`my rows` VALUES (1, 1), (2, 2)")
+                try client.ok("INSERT INTO d.watched VALUES (7)")
+                try cluster.waitForSlaves()
+                try body(cluster)
+            }
+        }
+
+        private static let read = "SELECT id, v FROM d.`my rows` ORDER BY id"
+
+        private func requireEverywhere(_ rows: [String], _ cluster: Cluster) throws {
+            // It has a trigger, so that its rows are not written again.
+            if let leader = cluster.leader { _ = try leader.connect().run("TRUNCATE TABLE d.watched") }
+            for node in cluster.nodes { try waitUntil("\(node.name) has \(rows)") { try node.connect().rows(Self.read) == rows } }
+            // Nothing of it wrote to a slave's binlog under a number of its own, or ended in a rebuild.
+            try cluster.requireSameEverywhere()
+            #expect(try cluster.nodes.allSatisfy { try Int($0.status("rebuilds")) ?? 0 == 0 })
+        }
+
+        @Test func `a restarted slave reads and applies them, and has their rows again`() throws {
+            try run { cluster in
+                let slave = cluster.slave(1)
+                try slave.stop()
+                try cluster.master.connect().ok("UPDATE d.`my rows` SET v = 9 WHERE id = 1")
+                try slave.launch()
+                try slave.waitUntilServing()
+                _ = try slave.connect().rows("SELECT table_name, table_rows FROM information_schema.tables")
+                try cluster.master.connect().ok("INSERT INTO d.`my rows` (v) VALUES (3)")
+                try requireEverywhere(["1|9", "2|2", "3|3"], cluster)
+                try slave.killDatabase()
+                try waitUntil("its database is back") { (try? slave.connect().run("SELECT 1"))?.rows == [["1"]] }
+                try cluster.master.connect().ok("DELETE FROM d.`my rows` WHERE id = 2")
+                try cluster.master.connect().ok("DELETE FROM d.watched")
+                try requireEverywhere(["1|9", "3|3"], cluster)
+                #expect(try slave.connect().rows("SELECT id FROM d.kept") == ["7"], "no trigger ran again")
+            }
+        }
+
+        @Test func `rows that a slave lacks are passed over, those of other tables are not`() throws {
+            try run { cluster in
+                let slave = cluster.slave(1)
+                try slave.root("SET sql_log_bin=0; DELETE FROM d.`my rows`; DELETE FROM d.watched")
+                let client = try cluster.master.connect()
+                try client.ok("UPDATE d.`my rows` SET v = 8")
+                try client.ok("DELETE FROM d.watched")
+                try cluster.waitForSlaves()
+                #expect(try slave.status("rebuilds") == "0")
+                #expect(slave.logText.contains("skipping row errors on a MEMORY table whose rows this node lost"))
+                try waitUntil("the appliers are strict again") { try slave.root("SELECT @@GLOBAL.slave_exec_mode") == "STRICT" }
+                #expect(!slave.logText.contains("behind the node's back"))
+            }
+        }
+
+        @Test func `after a change of master all nodes have what the new one has`() throws {
+            try run { cluster in
+                // A master that dies during a rewrite leaves the table empty. The rows on a restarted slave show that the rewrites are over.
+                try cluster.slave(2).stop()
+                try cluster.slave(2).launch()
+                try cluster.slave(2).waitUntilServing()
+                try requireEverywhere(["1|1", "2|2"], cluster)
+                let (old, client) = (cluster.master, try cluster.slave(1).connect())
+                old.kill()
+                try client.ok("UPDATE d.`my rows` SET v = 5 WHERE id = 2")
+                try old.launch()
+                try old.waitUntilServing()
+                try requireEverywhere(["1|1", "2|5"], cluster)
+            }
+        }
+
+        @Test func `a restarted master has none of the rows, and so have the others`() throws {
+            try Cluster.run { cluster in
+                let client = try cluster.master.connect()
+                try client.ok("CREATE DATABASE d")
+                try client.ok("CREATE TABLE d.`my rows` (id INT PRIMARY KEY, v INT) ENGINE=MEMORY")
+                try client.ok("INSERT INTO d.`my rows` VALUES (1, 1)")
+                try cluster.waitForSlaves()
+                try cluster.master.stop()
+                try cluster.master.launch()
+                try cluster.master.waitUntilServing()
+                try requireEverywhere([], cluster)
+                try cluster.master.connect().ok("INSERT INTO d.`my rows` VALUES (1, 2)")
+                try requireEverywhere(["1|2"], cluster)
+            }
+        }
+    }
+}

@@ -1,0 +1,106 @@
+import ClusterHarness
+import Glibc
+import Testing
+
+extension ClusterTier {
+    /// What runs in the databases ends with its client, or when somebody ends it.
+    @Suite struct KillTests {
+        private func run(_ body: (Cluster) throws -> Void) throws {
+            try Cluster.run(["replication": #"{"ackTimeoutMs": 20000}"#]) { cluster in
+                let client = try cluster.master.connect()
+                try client.ok("CREATE DATABASE d")
+                try client.ok("CREATE TABLE d.t (v INT PRIMARY KEY)")
+                try client.ok("INSERT INTO d.t VALUES (1)")
+                try client.ok("CREATE FUNCTION d.sleeps(mark TEXT) RETURNS INT RETURN SLEEP(60)")
+                try cluster.waitForSlaves()
+                try waitUntil("commits wait") { try cluster.master.status("commits").hasPrefix("commits wait") }
+                try body(cluster)
+            }
+        }
+
+        /// The server's number of the connection that runs it; nil: none does.
+        private func runner(of mark: String, on nodes: some Sequence<NodeProcess>) throws -> (node: NodeProcess, id: String)? {
+            for node in nodes {
+                let found = try node.root("SELECT id FROM information_schema.processlist WHERE info LIKE '%\(mark)%' AND id <> CONNECTION_ID()")
+                if let id = found.split(separator: "\n").last { return (node, String(id)) }
+            }
+            return nil
+        }
+
+        @Test func `a query that a client leaves running ends, on whichever node it runs`() throws {
+            try run { cluster in
+                let statements = [
+                    "SELECT SLEEP(60), '%'", "SELECT SLEEP(60), '%' FROM d.t FOR UPDATE", "SELECT d.sleeps('%') FROM d.t LOCK IN SHARE MODE",
+                ]
+                for node in [cluster.master, cluster.slave(1)] {
+                    for (number, sql) in statements.enumerated() {
+                        let mark = "left-\(node.name)-\(number)"
+                        let client = try node.connect()
+                        try client.ask(sql.replacing("%", with: mark))
+                        try waitUntil("\(sql) runs") { try runner(of: mark, on: cluster.nodes) != nil }
+                        if number % 2 == 0 { client.abort() } else { client.close() }
+                        try waitUntil("\(sql) ends, which \(node.name) was asked for", within: 10) { try runner(of: mark, on: cluster.nodes) == nil }
+                    }
+                }
+            }
+        }
+
+        @Test func `a commit that waits for other nodes is seen by nobody though its client goes, or somebody ends it`() throws {
+            try run { cluster in
+                for slave in cluster.slaves { try slave.hold() }
+                defer { for slave in cluster.slaves { slave.signal(SIGCONT) } }
+                let (leaver, stayer) = (try cluster.master.connect(), try cluster.master.connect())
+                try leaver.ask("INSERT INTO d.t VALUES (1000 + 2)")
+                try stayer.ask("INSERT INTO d.t VALUES (1000 + 3)")
+                let second = try waitFor("both wait") {
+                    try runner(of: "1000 + 2", on: [cluster.master]) == nil ? nil : runner(of: "1000 + 3", on: [cluster.master])
+                }
+                leaver.abort()
+                try cluster.master.connect().ok("KILL \(second.id)")
+                try waitUntil("it is to end") {
+                    try cluster.master.root("SELECT COUNT(*) FROM information_schema.processlist WHERE command = 'Killed'").contains("1")
+                }
+                #expect(try cluster.master.root("SELECT COUNT(*) FROM d.t").contains("1"))
+                for slave in cluster.slaves { slave.signal(SIGCONT) }
+                try waitUntil("the others have them") { try cluster.master.connect().value("SELECT COUNT(*) FROM d.t") == "3" }
+                try cluster.requireSameEverywhere()
+            }
+        }
+
+        @Test func `KILL ends statements of the node it is said to, also where clients use up all connections`() throws {
+            try Cluster.run(slaves: 1, ["pool": #"{"connectionsMax": 1}"#]) { cluster in
+                for node in cluster.nodes {
+                    let (sleeper, other) = (try node.connect(), try node.connect())
+                    for kill in ["KILL QUERY", "kill hard /* all of it */"] {
+                        try sleeper.ask("SELECT SLEEP(60), 'killed'")
+                        let found = try waitFor("it sleeps") { try runner(of: "killed", on: [node]) }
+                        try other.ok("\(kill) \(found.id);")
+                        _ = try sleeper.reply()
+                        #expect(try runner(of: "killed", on: cluster.nodes) == nil)
+                    }
+                    try other.refused("1094", "KILL 999999")
+                    #expect(try sleeper.value("SELECT 1") == "1")
+                }
+                let client = try cluster.master.connect()
+                try client.ok("SET @nobody = 999998")
+                try client.refused("1094", "KILL @nobody")
+            }
+        }
+
+        @Test func `an account ends its own statements, an operator everybody's`() throws {
+            let accounts = ["own", "other"].map { "CREATE USER \($0)@localhost IDENTIFIED BY 'p'" }
+            try Cluster.withAccounts(making: accounts) { cluster in
+                for node in cluster.nodes {
+                    let sleeper = try node.login("own")
+                    for killer in ["own", "boss"] {
+                        try sleeper.ask("SELECT SLEEP(60), 'killed'")
+                        let found = try waitFor("it sleeps") { try runner(of: "killed", on: [node]) }
+                        try node.login("other").refused("1095", "KILL \(found.id)")
+                        try node.login(killer).ok("KILL QUERY \(found.id)")
+                        _ = try sleeper.reply()
+                    }
+                }
+            }
+        }
+    }
+}

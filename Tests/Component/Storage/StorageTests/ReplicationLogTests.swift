@@ -1,0 +1,58 @@
+import BinlogFormat
+import ClusterModel
+import ComponentHarness
+import EventLoop
+import LocalDatabase
+import NodeCore
+import ReplicationLog
+import Testing
+
+@Suite(.serialized) @LoopActor struct ReplicationLogTests {
+    @Test func `a reader gets a transaction only once it is committed, and pins the rest`() async throws {
+        try await withServer { server in
+            try await server.sql("CREATE TABLE test.t (id INT PRIMARY KEY)")
+            var positions = [try await server.position()]
+            for id in 1...3 {
+                try await server.sql("INSERT INTO test.t VALUES (\(id))")
+                positions.append(try await server.position())
+            }
+            let made = try await TestContext.make([1], on: server)
+            let (log, applied, all) = (made.context.replicationLog, made.context.appliedPosition, positions)
+            let (delivered, failure) = (Held<[Position]>([]), Held<String?>(nil))
+            applied.recordPolledPosition(to: all[1])
+            let reader = try await onLoop { _ in
+                log.committedTransactions(after: all[0], readerID: 900) { gtid, _, isLast in
+                    if isLast { delivered.value.append(Position(gtid)) }
+                    return true
+                } failed: {
+                    failure.value = $0
+                }
+            }
+            try await until("the reader waits for the second transaction") { applied.hasWaiters }
+            #expect(delivered.value == [all[1]] && log.lowestPinnedPosition == all[1])
+
+            applied.recordPolledPosition(to: all[2])
+            try await until("the reader waits for the third transaction") { delivered.value.count == 2 && applied.hasWaiters }
+            #expect(delivered.value == [all[1], all[2]] && log.lowestPinnedPosition == all[2])
+
+            // After a change of master, another transaction may have that position.
+            applied.reset()
+            applied.recordPolledPosition(to: all[3])
+            try await until("the reader fails") { failure.value != nil }
+            #expect(reader.position == all[2] && log.lowestPinnedPosition == nil)
+            try await onLoop { _ in made.end() }
+        }
+    }
+
+    @Test func `the lowest pin counts until it is released`() async throws {
+        let made = try await TestContext.make([1])
+        let (log, low, high) = (made.context.replicationLog, Position(GTID("0-1-5")), Position(GTID("0-1-9")))
+        log.beginRetention { high }
+        let pin = log.retainLog { low }
+        #expect(log.lowestPinnedPosition == low)
+        pin.release()
+        #expect(log.lowestPinnedPosition == high)
+        log.beginRetention { low }
+        #expect(log.lowestPinnedPosition == low)
+    }
+}

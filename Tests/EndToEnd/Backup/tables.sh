@@ -1,0 +1,53 @@
+#!/usr/bin/env bash
+# Brings back tables of many kinds after DROP DATABASE, on a node with unusual server options.
+# shellcheck disable=SC2119
+# shellcheck source=Tests/EndToEnd/Backup/support.sh
+source "$(dirname "$0")/support.sh"
+
+use_key
+# A scratch server must use the node's program, and none of the running server's files.
+printf '#!/bin/sh\necho "$*" >>%s/starts\nexec %s "$@"\n' "$work" "$(PATH=$PATH:/usr/sbin command -v mariadbd)" >server && chmod +x server
+mkdir redo
+# usage: run_node OPTIONS
+run_node() {
+    (umask 077 && cat >node.json) <<JSON
+{"database": {"program": "$work/server", "options": {"lower_case_table_names": "1", "collation_server": "latin1_german1_ci", "skip_host_cache": "ON"$1}}}
+JSON
+    ddbnode --config node.json --role master --listen "$node" --data "$work/node1" --no-console >>node1.log 2>&1 &
+    pids[1]=$!
+    eventually 60 new -e 'DO 1'
+    eventually 60 has_base
+}
+run_node ''
+stop TERM 1
+mv node1/mariadb/ib_logfile0 redo
+run_node ", \"innodb_log_group_home_dir\": \"$work/redo\", \"innodb_temp_data_file_path\": \"../../redo/ibtmp1:12M:autoextend\""
+new <<'SQL'
+CREATE DATABASE Shop; USE shop;
+CREATE SEQUENCE s; CREATE TABLE Numbered (id INT PRIMARY KEY DEFAULT NEXTVAL(s), name VARCHAR(9)); INSERT INTO numbered (name) VALUES ('größer');
+CREATE TABLE derived (id INT PRIMARY KEY, hidden INT INVISIBLE DEFAULT 7, twice INT AS (2 * id) STORED, body TEXT, p POINT, FULLTEXT (body), CHECK (id > 0));
+INSERT INTO derived (id, body, p) VALUES (1, 'one', POINT(1, 2));
+CREATE TABLE parted (id INT PRIMARY KEY, f FLOAT, b BIT(3)) WITH SYSTEM VERSIONING PARTITION BY HASH (id) PARTITIONS 2;
+INSERT INTO parted VALUES (1, 1.2345678, 5), (2, 0, 0); UPDATE parted SET b = 1 WHERE id = 2;
+SQL
+# The node refuses to create this table, which an earlier release accepted.
+stored 1 shop -e 'CREATE TABLE days (at TIMESTAMP, day DATE AS (DATE(at)) STORED)'
+new -e "SET time_zone = '+05:00'; INSERT INTO shop.days (at) VALUES ('2020-01-02 01:00')"
+# A base backup lacks this row, and the replay must get past its update.
+new -e 'CREATE TABLE shop.cache (id INT PRIMARY KEY, v INT) ENGINE=MEMORY; INSERT INTO shop.cache VALUES (1, 1)'
+ddbnode backup create "$node" >/dev/null
+new -e 'UPDATE shop.cache SET v = 2'
+# A stock replica crashes at this upsert, and the replay must not.
+new shop <<'SQL'
+CREATE TABLE parent (id INT PRIMARY KEY, k INT UNIQUE); INSERT INTO parent VALUES (1, 1);
+CREATE TABLE child (p INT, w INT AS (p + 1), KEY (w), FOREIGN KEY (p) REFERENCES parent (id) ON UPDATE CASCADE); INSERT INTO child (p) VALUES (1);
+INSERT INTO parent VALUES (11, 11), (12, 1) ON DUPLICATE KEY UPDATE id = 100;
+SQL
+expect 'base backup of' env DDBNODE_CONFIG=node.json DDBNODE_ROLE=master ddbnode backup list --repository "$DDBNODE_BACKUP_REPOSITORY/"
+contents='SELECT at FROM days; SELECT * FROM numbered;  SELECT id, hidden, twice, body, ST_ASTEXT(p) FROM derived; SELECT id, f + 0e0, b + 0, row_end FROM parted FOR SYSTEM_TIME ALL ORDER BY 1, 3'
+before=$(new shop -e "$contents")
+new --comments -e '/*!40000 DROP DATABASE IF EXISTS Shop */'
+gtid=$(ddbnode log search "$node" --table SHOP.Numbered --kind drop | awk '/drop/ { print $2 }')
+for table in Numbered derived parted days; do ddbnode restore-table "$node" Shop.$table --before-gtid "$gtid" --as shop.$table; done
+expect backup.scratch cat starts
+[ "$(new shop -e "$contents")" = "$before" ] || fail "the tables differ"

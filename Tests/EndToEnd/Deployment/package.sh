@@ -1,0 +1,96 @@
+#!/usr/bin/env bash
+# Follows the Install page on three systemd machines of a Debian release. usage: PACKAGE=FILE package.sh SUITE
+# shellcheck source=Tests/EndToEnd/Deployment/support.sh disable=SC2016
+source "$(dirname "$0")/support.sh"
+
+packages=(systemd-container iproute2)
+install_packages
+copy_clean_root "$1" "$work/db1"
+cgroups=$(findmnt --noheadings --first-only --types cgroup2 --output TARGET) || skip "systemd-nspawn needs cgroup v2"
+
+# The next release is the same program with a later version.
+dpkg-deb --raw-extract "$PACKAGE" "$work/next"
+sed -i 's/^Version: .*/&.1/' "$work/next/DEBIAN/control"
+dpkg-deb -Znone --build "$work/next" "$work/db1/root/next.deb" >/dev/null
+cp "$PACKAGE" "$work/db1/root/ddbnode.deb"
+chroot "$work/db1" env -u TMPDIR DEBIAN_FRONTEND=noninteractive sh -c 'apt-get update && apt-get install -y --no-install-recommends /root/ddbnode.deb' \
+    >"$work/install.log" 2>&1 || fail "the package could not be installed"
+: >"$work/db1/etc/machine-id"
+write_hosts "$work/db1"
+for number in 2 3; do cp -a "$work/db1" "$work/db$number"; done
+# Debian's installer maps a machine's own name to loopback.
+sed -i 's/^10.77.0.1 /127.0.1.1 /' "$work/db1/etc/hosts"
+
+create_network
+leaders=()
+
+for number in 1 2 3; do
+    cgroup=$cgroups/$network-$number
+    mkdir "$cgroup"
+    cleanups+=("find $cgroup -depth -type d -delete")
+    echo "db$number" >"$work/db$number/etc/hostname"
+    # The private cgroup2 mount lets the guest boot on a host that still uses cgroup v1.
+    (
+        echo $BASHPID >"$cgroup/cgroup.procs"
+        exec unshare --cgroup --pid --fork --mount-proc sh -c 'mount -t cgroup2 none /sys/fs/cgroup && exec "$@"' sh \
+            systemd-nspawn --quiet --boot --keep-unit --register=no --resolv-conf=off --link-journal=no --machine="$network-$number" --directory="$work/db$number" \
+            --network-namespace-path="/run/netns/$network-$number" </dev/null >"$work/db$number.log" 2>&1
+    ) &
+    eventually 30 pgrep --parent $! --exact systemd-nspawn
+    nspawn=$(pgrep --parent $!)
+    cleanups+=("kill $nspawn; wait $!")
+    eventually 30 pgrep --parent "$nspawn" --exact systemd
+    leaders[number]=$(pgrep --parent "$nspawn" --exact systemd)
+done
+
+on() { nsenter --target "${leaders[$1]}" --all env -i PATH=/usr/sbin:/usr/bin:/sbin:/bin "${@:2}"; }
+cleanups+=("[ \$status -eq 0 ] || on 1 journalctl --no-pager --lines 20 --unit ddbnode >&2")
+sql() { on "$1" mariadb --ssl -h "db$2" -u admin "-p$(on 1 cat /etc/ddbnode/admin.password)" -Ne "$3"; }
+token_in() { grep -o 'ddb1:[^ ]*'; }
+pids() { for number in 1 2 3; do on $number systemctl show --value --property MainPID,NRestarts ddbnode; done; }
+for number in 1 2 3; do eventually 60 on $number systemctl is-active multi-user.target; done
+
+say "init and join"
+token=$(on 1 ddbnode init --listen db1:7001 --memory 1G | token_in)
+on 2 ddbnode join "$token" --listen db2:7001 --memory 1G
+on 3 ddbnode join "$token" --listen db3:7001 --memory 1G --data /srv/ddbnode
+eventually 30 on 3 ddbnode status
+sql 2 3 'CREATE DATABASE shop; CREATE TABLE shop.t (id INT PRIMARY KEY); INSERT INTO shop.t VALUES (1)'
+expect TLS_ sql 3 1 "SHOW STATUS LIKE 'Ssl_cipher'"
+expect 'slave: ' on 2 systemctl show --property StatusText ddbnode
+expect ddbnode on 2 ps -o user= -C mariadbd
+expect enabled on 3 systemctl is-enabled ddbnode
+for file in man/man1/ddbnode-join.1.gz bash-completion/completions/ddbnode; do on 1 test -s "/usr/share/$file"; done
+
+say "switchover, upgrade and rolling restart"
+on 3 ddbnode switchover --to 2 --yes
+before=$(pids)
+for number in 1 2 3; do expect 'ddbnode restart --rolling' on $number dpkg -i /root/next.deb; done
+expect deleted on 1 sh -c 'readlink /proc/"$(systemctl show --value --property MainPID ddbnode)"/exe'
+on 1 ddbnode restart --rolling --yes
+[ "$(pids)" = "$before" ] || fail "systemd restarted a node"
+[ "$(on 1 sh -c 'readlink /proc/"$(systemctl show --value --property MainPID ddbnode)"/exe')" = /usr/bin/ddbnode ] || fail "the old program still runs"
+
+say "the watchdog ends a node that hangs"
+on 3 sh -c 'mkdir -p /run/systemd/system/ddbnode.service.d && printf "[Service]\nWatchdogSec=8\n" >/run/systemd/system/ddbnode.service.d/test.conf'
+on 3 sh -c 'systemctl daemon-reload && systemctl restart ddbnode'
+eventually 90 on 3 ddbnode status
+on 3 systemctl kill --kill-who=main --signal=STOP ddbnode
+eventually 60 on 3 sh -c 'journalctl --unit ddbnode | grep "Watchdog timeout"'
+eventually 180 on 3 ddbnode status
+
+say "replacing a node"
+on 2 sh -c 'systemctl stop ddbnode && rm -r /var/lib/ddbnode /etc/ddbnode'
+eventually 30 on 1 ddbnode remove 2 --yes
+on 2 ddbnode join "$(on 3 ddbnode token create | token_in)" --listen db2:7001 --memory 1G
+eventually 30 on 2 ddbnode status
+expect 2 sql 1 2 'INSERT INTO shop.t VALUES (2); SELECT COUNT(*) FROM shop.t'
+on 2 ddbnode verify /var/lib/ddbnode
+
+say "removal keeps the data"
+expect 'were kept' on 1 dpkg --purge ddbnode
+if on 1 pgrep ddbnode || on 1 pgrep mariadbd; then fail "the node still runs"; fi
+on 1 dpkg -i /root/ddbnode.deb >/dev/null
+on 1 systemctl enable --now ddbnode
+eventually 90 on 1 ddbnode status
+expect 2 sql 1 1 'SELECT COUNT(*) FROM shop.t'

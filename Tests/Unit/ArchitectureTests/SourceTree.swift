@@ -1,0 +1,77 @@
+import Foundation
+
+let root = URL(filePath: #filePath).deletingLastPathComponent().deletingLastPathComponent().deletingLastPathComponent().deletingLastPathComponent()
+
+struct SourceFile {
+    /// The path relative to the repository.
+    let path: String
+    let text: String
+
+    var name: String { String(path.split(separator: "/").last?.dropLast(".swift".count) ?? "") }
+    var lines: [Substring] { text.split(separator: "\n", omittingEmptySubsequences: false) }
+
+    var imports: [String] {
+        let pattern = /(?:@\w+ |package |public )*import (\w+)/
+        return lines.compactMap { line in line.contains("import ") ? line.wholeMatch(of: pattern).map { String($0.1) } : nil }
+    }
+
+    /// A top-level type or extension. `swift format` puts its first and its last line at the left margin.
+    struct Declaration {
+        let keyword: Substring
+        let name: String
+        let lines: ArraySlice<Substring>
+    }
+
+    var declarations: [Declaration] {
+        let lines = lines
+        // A literal is compiled wherever it is evaluated, so it stays outside the loop.
+        let pattern = /(?:@\w+ |package |fileprivate |private |final |indirect )*(class|struct|enum|protocol|actor|extension) (\[?\w+)/
+        return lines.indices.compactMap { first in
+            guard let initial = lines[first].first, initial.isLetter || initial == "@",
+                let match = lines[first].prefixMatch(of: pattern)
+            else { return nil }
+            let last = lines[first].hasSuffix("}") ? first : lines[first...].firstIndex(of: "}") ?? first
+            return Declaration(keyword: match.1, name: String(match.2), lines: lines[first...last])
+        }
+    }
+
+    /// The identifiers in the code, without those in comments and in string literals.
+    var identifiers: Set<Substring> {
+        var found: Set<Substring> = []
+        for line in lines where !line.drop(while: \.isWhitespace).hasPrefix("//") {
+            for (index, part) in line.split(separator: "\"", omittingEmptySubsequences: false).enumerated() where index.isMultiple(of: 2) {
+                found.formUnion(part.split { !$0.isLetter && !$0.isNumber && $0 != "_" })
+            }
+        }
+        return found
+    }
+}
+
+/// A Swift target as `Package.swift` declares it.
+struct Module {
+    /// `pure`, `module`, `program` or `tests`.
+    let kind: String
+    let path: String
+    let dependencies: Set<String>
+    let files: [SourceFile]
+
+    var name: String { String(path.split(separator: "/").last ?? "") }
+    var isShipped: Bool { path.hasPrefix("Sources/") }
+
+    static let all: [Module] = {
+        let manifest = (try? String(contentsOf: root.appending(path: "Package.swift"), encoding: .utf8)) ?? ""
+        return manifest.matches(of: /(pure|module|program|tests)\(\s*"([^"]+)",\s*\[([^\]]*)\]/).map { match in
+            let names = match.3.matches(of: /"(\w+)"/).map { String($0.1) }
+            return Module(kind: String(match.1), path: String(match.2), dependencies: Set(names), files: swiftFiles(under: String(match.2)))
+        }
+    }()
+
+    static let shipped = all.filter(\.isShipped)
+}
+
+func swiftFiles(under directory: String) -> [SourceFile] {
+    let paths = FileManager.default.subpaths(atPath: root.appending(path: directory).path) ?? []
+    return paths.filter { $0.hasSuffix(".swift") }.sorted().map { path in
+        SourceFile(path: "\(directory)/\(path)", text: (try? String(contentsOf: root.appending(path: "\(directory)/\(path)"), encoding: .utf8)) ?? "")
+    }
+}

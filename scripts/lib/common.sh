@@ -1,0 +1,66 @@
+# Shared by the scripts; sourced, not run.
+
+root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
+
+say() { printf '%s\n' "$*"; }
+fail() { printf '%s: %s\n' "${0##*/}" "$*" >&2; exit 1; }
+
+# Debian packages: what the build links against, what a node runs, what the tests and examples use.
+packages=(mariadb-server-core mariadb-client mariadb-backup libmariadb-dev libedit-dev libssl-dev zlib1g-dev libxxhash-dev libzstd-dev libcurl4-openssl-dev pkg-config netcat-openbsd openssl)
+
+# Installs those packages that are missing.
+install_packages() {
+    local missing=() name
+    for name in "${packages[@]}"; do
+        dpkg-query -W -f '${Status}' "$name" 2>/dev/null | grep -q 'install ok installed' || missing+=("$name")
+    done
+    [ ${#missing[@]} -eq 0 ] && return
+    command -v apt-get >/dev/null || fail "these Debian packages are missing and apt-get is not here: ${missing[*]}"
+    local as_root=()
+    if [ "$(id -u)" -ne 0 ]; then
+        command -v sudo >/dev/null || fail "these packages are missing: ${missing[*]}; install them as root: apt-get install ${missing[*]}"
+        as_root=(sudo)
+    fi
+    # Scripts may run side by side, and apt-get does not wait for another.
+    as_root=(flock --close "$root/scripts/lib/common.sh" "${as_root[@]}")
+    say "installing ${missing[*]}"
+    "${as_root[@]}" apt-get update -qq || fail "apt-get update failed"
+    "${as_root[@]}" env DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends "${missing[@]}" >/dev/null ||
+        fail "apt-get install ${missing[*]} failed"
+}
+
+need_swift() { command -v swift >/dev/null || fail "swift is not in PATH; install Swift 6.2 or later from swift.org"; }
+
+# The release binary, built when a source is newer.
+build_release() {
+    need_swift
+    say "building ddbnode (release; the first time takes a few minutes)"
+    (cd "$root" && swift build -c release --static-swift-stdlib --product ddbnode 2>&1 | tail -n 20) || fail "the build failed"
+    binary=$(cd "$root" && swift build -c release --static-swift-stdlib --product ddbnode --show-bin-path)/ddbnode
+}
+
+# Builds the release binary, unless $DDBNODE names one.
+need_binary() {
+    install_packages
+    [ -z "${DDBNODE:-}" ] || return 0
+    build_release
+    export DDBNODE=$binary
+}
+
+# usage: run_parts DIRECTORY PART...   Runs Tests/EndToEnd/DIRECTORY/NAME.sh for each part NAME or NAME-ARGUMENT, and exits. A skipped part gives the code 77.
+run_parts() {
+    local directory=$1 code=0 part status words
+    shift
+    for part in "$@"; do
+        say "== $part"
+        status=0
+        read -r -a words <<<"${part/-/ }"
+        bash "$root/Tests/EndToEnd/$directory/${words[0]}.sh" "${words[@]:1}" || status=$?
+        case $status in
+            0) say "== $part has passed" ;;
+            77) say "== $part was skipped"; code=77 ;;
+            *) fail "$part failed" ;;
+        esac
+    done
+    exit $code
+}

@@ -1,0 +1,35 @@
+#!/usr/bin/env bash
+# Tests backups and restores on real clusters.
+set -euo pipefail
+# shellcheck source=scripts/lib/common.sh
+source "$(dirname "$0")/../lib/common.sh"
+
+usage() {
+    cat <<TEXT
+usage: scripts/test/backup.sh [part ...]
+
+  manual, manual-s3   the commands of Docs/Backup.md, on an encrypted directory or in MinIO, which needs micromamba
+  faults, faults-s3   kills of nodes, a stalled store and the loss of all nodes under load, then restores to random GTIDs
+  damage              stock tools, damaged objects, retention, drills, a broken chain and another cluster's repository
+  tables              restore-table for many kinds of tables, under unusual server options
+  manual-11.8, tables-11.8
+                      the same on MariaDB 11.8; both need root
+  survivors           XA, a wrong key, an interrupted drill, old nodes that meet a restored cluster, and a forced promotion
+  disks               a full disk under the repository and under a restore; needs root
+  listing             a listing of several pages in MinIO
+  speed               a base backup and restore of 1,000 MB, and a replay of 500,000 transactions, beside MariaDB's tools
+
+Without a part, it runs all but speed. A part that cannot run here is reported as skipped, and the exit code is then 77. \$DDBNODE names a binary to test
+instead of building one.
+TEXT
+}
+
+all=(manual damage faults tables survivors disks manual-s3 faults-s3 listing manual-11.8 tables-11.8)
+for part in "$@"; do
+    case $part in -h | --help) usage; exit 0 ;; esac
+    [[ " ${all[*]} speed " == *" $part "* ]] || { printf 'backup.sh: there is no part %s\n\n' "$part" >&2; usage >&2; exit 2; }
+done
+[ $# -gt 0 ] || set -- "${all[@]}"
+packages+=(python3 procps curl zstd)
+need_binary
+run_parts Backup "$@"

@@ -1,0 +1,36 @@
+#!/usr/bin/env bash
+# Tests ddbnode import and ddbnode adopt on real servers.
+set -euo pipefail
+# shellcheck source=scripts/lib/common.sh
+source "$(dirname "$0")/../lib/common.sh"
+
+usage() {
+    cat <<TEXT
+usage: scripts/test/migration.sh [part ...]
+
+  manual       every command of Docs/Migration.md, under a writer
+  manual-least the same, with only the privileges that the check asks for
+refusals     wrong passwords, obstacles, purged binlogs, privileged writers and failed cutovers
+  faults       kills of the source, the master and slaves during the copy and while the cluster follows
+  disks        a disk that is too small, or fills during the copy; needs root
+  adopt        an adoption, its undo, and slaves that join
+  galera       an import from a Galera node
+  mysql        a copy from MySQL 8; needs micromamba
+  manual-11.8, adopt-11.8
+               a source on MariaDB 11.8, and an adoption that upgrades to it; both need root
+  speed        the time and memory of a copy of 1,000 MB, beside mariadb-dump; speed-200 copies 200 MB
+
+Without a part, it runs all but speed. A part that cannot run here is reported as skipped, and the exit code is then 77. \$DDBNODE names a binary
+to test instead of building one.
+TEXT
+}
+
+all=(manual manual-least refusals faults disks adopt galera mysql manual-11.8 adopt-11.8)
+for part in "$@"; do
+    case $part in -h | --help) usage; exit 0 ;; esac
+    [[ " ${all[*]} " == *" $part "* || $part =~ ^speed(-[0-9]+)?$ ]] || { printf 'migration.sh: there is no part %s\n\n' "$part" >&2; usage >&2; exit 2; }
+done
+[ $# -gt 0 ] || set -- "${all[@]}"
+packages+=(python3 procps curl tzdata mariadb-server)
+need_binary
+run_parts Migration "$@"
