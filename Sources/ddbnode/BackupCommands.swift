@@ -31,9 +31,9 @@ struct RepositoryOptions: ParsableArguments {
         var settings = node?.backup ?? BackupSettings()
         // The node's key and credentials belong to its own repository.
         if let repository, repository.split(separator: "/") != settings.repository?.split(separator: "/") { settings = BackupSettings() }
-        (settings.repository, settings.keyFile, settings.endpoint) = (
-            repository ?? settings.repository, keyFile ?? settings.keyFile, endpoint ?? settings.endpoint
-        )
+        settings.repository = repository ?? settings.repository
+        settings.keyFile = keyFile ?? settings.keyFile
+        settings.endpoint = endpoint ?? settings.endpoint
         guard settings.repository != nil else { throw ValidationError("Name the repository with --repository.") }
         try output.run { terminal in
             do { try body(try Repository(settings), terminal) } catch let failure as OperationFailure { throw CommandFailure(failure.description) }

@@ -35,8 +35,12 @@ struct InstallationOptions: ParsableArguments {
 
     var installation: Installation {
         var installation = Installation(address: listen, configPath: config, dataPath: data)
-        (installation.mysqlListen, installation.mysqlMasterListen, installation.httpListen) = (mysqlListen, mysqlMasterListen, httpListen)
-        (installation.memoryBytes, installation.startsService, installation.replacesFiles) = (memory, !noStart, force)
+        installation.mysqlListen = mysqlListen
+        installation.mysqlMasterListen = mysqlMasterListen
+        installation.httpListen = httpListen
+        installation.memoryBytes = memory
+        installation.startsService = !noStart
+        installation.replacesFiles = force
         return installation
     }
 }
@@ -83,10 +87,11 @@ struct InitCommand: ParsableCommand {
 
     func run() throws {
         var founder = ClusterFounder(options.installation)
-        (founder.clusterName, founder.administrator, founder.password) = (name, adminUser, try adminPasswordFile.map(readPassword))
-        (founder.clientEncryption, founder.tokenLifetimeSeconds) = (
-            tlsClients == "prefer" ? .prefer : .require, ttl ?? JoinToken.defaultLifetimeSeconds
-        )
+        founder.clusterName = name
+        founder.administrator = adminUser
+        founder.password = try adminPasswordFile.map(readPassword)
+        founder.clientEncryption = tlsClients == "prefer" ? .prefer : .require
+        founder.tokenLifetimeSeconds = ttl ?? JoinToken.defaultLifetimeSeconds
         try options.output.run { terminal in
             try founder.run(terminal)
             return 0

@@ -22,7 +22,8 @@ DEFAULT_SEEDS = {"apply": [7, 2], "replay": [32], "admin": [1], "breaks": [1]}
 
 def parse_arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(
-        prog="scripts/test/generated.sh", description="Runs generated schemas and workloads on real clusters, and judges them by independent oracles.",
+        prog="scripts/test/generated.sh",
+        description="Runs generated schemas and workloads on real clusters, and judges them by independent oracles.",
         epilog="$DDBNODE names a binary to test instead of building one. The exit code is 0 if all is clean, 1 after a failure, and 2 for a wrong "
                "command line. Docs/Internals/Testing.md describes the oracles.")
     parser.add_argument("oracles", nargs="*", metavar="ORACLE", help=f"one of {', '.join(ORACLES)} (default: all)")

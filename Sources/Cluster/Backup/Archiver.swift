@@ -8,7 +8,8 @@ import LocalDatabase
 import NodeCore
 import ReplicationLog
 
-/// Passes the master's committed transactions to an `ArchiveWriter`, until it is stopped or fails. A slow repository only pauses its reading.
+/// Passes the master's committed transactions to an `ArchiveWriter`, until it is stopped or fails. A slow repository
+/// only pauses its reading.
 @LoopActor final class Archiver {
     /// No event follows `failed` or `gap`.
     enum Event {
@@ -35,12 +36,19 @@ import ReplicationLog
     private var reader: CommittedLogReader?
     private var buffer: [UInt8] = []
     private var isWriting: Bool = false
-    /// The position up to which the binlog is being read. If it was the last committed one at a time, the archive will be complete up to then.
+    /// The position up to which the binlog is being read. If it was the last committed one at a time, the archive will
+    /// be complete up to then.
     private var goal: (position: Position, time: Moment?)?
     private(set) var history: History
 
-    init(_ context: NodeContext, _ history: History, hasQuorum: @escaping @LoopActor () -> Bool, report: @escaping @LoopActor (Event) -> Void) {
-        (self.context, self.history, self.hasQuorum, self.report) = (context, history, hasQuorum, report)
+    init(
+        _ context: NodeContext, _ history: History, hasQuorum: @escaping @LoopActor () -> Bool,
+        report: @escaping @LoopActor (Event) -> Void
+    ) {
+        self.context = context
+        self.history = history
+        self.hasQuorum = hasQuorum
+        self.report = report
         let (access, box) = (BackupAccess(context), box)
         queue.perform { () throws(OperationFailure) in
             box.writer = try ArchiveWriter(history, binlogStart: access.binlogStart())
@@ -68,7 +76,9 @@ import ReplicationLog
         write(currentAt: nil, then: { [self] in readNextSource() }) { writer throws(OperationFailure) in
             while !cursor.isAtEnd {
                 let events: [UInt8]
-                do throws(JournalProblem) { events = try cursor.readEvents() } catch { throw OperationFailure("\(error)") }
+                do throws(JournalProblem) { events = try cursor.readEvents() } catch {
+                    throw OperationFailure("\(error)")
+                }
                 try writer.append(events)
             }
         }
@@ -77,9 +87,12 @@ import ReplicationLog
     /// The reader pauses between intervals, because reading each transaction at its commit costs several wake-ups.
     private func followBinlog() {
         var started: CommittedLogReader?
-        started = context.replicationLog.committedTransactions(after: history.end, readerID: Self.readerID) { [self] gtid, event, isLast in
+        started = context.replicationLog.committedTransactions(after: history.end, readerID: Self.readerID) {
+            [self] gtid, event, isLast in
             buffer += event
-            guard buffer.count >= Self.bufferBytesMax || isLast && Position(gtid) >= goal?.position ?? .start else { return true }
+            guard buffer.count >= Self.bufferBytesMax || isLast && Position(gtid) >= goal?.position ?? .start else {
+                return true
+            }
             flushIfDue()
             return false
         } failed: { [self] reason in

@@ -21,7 +21,9 @@ struct BackupAccess: Sendable {
     private let target: DatabaseTarget?
 
     @LoopActor init(_ context: NodeContext) {
-        (settings, dataDirectory, target) = (context.settings, context.directory.path, context.database.administratorTarget)
+        settings = context.settings
+        dataDirectory = context.directory.path
+        target = context.database.administratorTarget
     }
 
     var scratchDirectory: String { dataDirectory + "/backup.scratch" }
@@ -30,7 +32,8 @@ struct BackupAccess: Sendable {
     func connect() throws(OperationFailure) -> BlockingConnection {
         guard settings.database.mode == .private else { throw OperationFailure("backups need a private database") }
         guard let target, case .socket(let socket) = target.endpoint else { throw .transient("the database is down") }
-        return try .forLoading(socket: socket, name: "the node's database", user: target.account.user, password: target.account.password)
+        return try .forLoading(
+            socket: socket, name: "the node's database", user: target.account.user, password: target.account.password)
     }
 
     /// Returns the cluster's history. It is nil if no master has begun one.
@@ -45,11 +48,16 @@ struct BackupAccess: Sendable {
     func openHistory(replacing: String?, committed: @Sendable () -> Position) throws(OperationFailure) -> History {
         let database = try connect()
         let stored = try ArchiveIdentity(on: database)
-        guard let newID = try? Digests.randomHex(16) else { throw OperationFailure("the system's random source is not readable") }
+        guard let newID = try? Digests.randomHex(16) else {
+            throw OperationFailure("the system's random source is not readable")
+        }
         var identity = stored ?? ArchiveIdentity(clusterID: newID, history: History.makeID())
-        if identity.history == replacing { identity = ArchiveIdentity(clusterID: identity.clusterID, history: History.makeID()) }
+        if identity.history == replacing {
+            identity = ArchiveIdentity(clusterID: identity.clusterID, history: History.makeID())
+        }
         if identity != stored { try identity.store(on: database) }
-        let repository = try owned(Repository(settings.backup, creatingFor: (settings.cluster.name, identity.clusterID)), by: identity)
+        let repository = try owned(
+            Repository(settings.backup, creatingFor: (settings.cluster.name, identity.clusterID)), by: identity)
         if let history = try History(repository, id: identity.history) { return history }
         return try History(creating: identity.history, in: repository, after: committed())
     }
@@ -64,7 +72,9 @@ struct BackupAccess: Sendable {
             try history.expire(before: cutoff)
             // An earlier history is deleted only when this one covers the whole period.
             if try history.bases().first.map({ $0.time <= cutoff }) == true {
-                for other in try history.repository.histories() where other.id < history.id && other.endTime < cutoff { try other.remove() }
+                for other in try history.repository.histories() where other.id < history.id && other.endTime < cutoff {
+                    try other.remove()
+                }
             }
         }
         return try history.contents()
@@ -72,15 +82,20 @@ struct BackupAccess: Sendable {
 
     private func owned(_ repository: Repository, by identity: ArchiveIdentity) throws(OperationFailure) -> Repository {
         guard repository.clusterID == identity.clusterID else {
-            throw OperationFailure("\(repository.location) is another cluster's repository; set backup.repository to an empty directory or prefix")
+            throw OperationFailure(
+                "\(repository.location) is another cluster's repository; set backup.repository to an empty directory or prefix"
+            )
         }
         return repository
     }
 
     /// Returns the beginning of the newest binlog file.
     func binlogStart() -> [UInt8] {
-        let numbers = ((try? FileIO.entryNames(in: dataDirectory + "/mariadb")) ?? []).filter { Int($0.trimmingPrefix("binlog.")) != nil }
-        let descriptor = open("\(dataDirectory)/mariadb/\(numbers.max { ($0.count, $0) < ($1.count, $1) } ?? "")", O_RDONLY | O_CLOEXEC)
+        let numbers = ((try? FileIO.entryNames(in: dataDirectory + "/mariadb")) ?? []).filter {
+            Int($0.trimmingPrefix("binlog.")) != nil
+        }
+        let descriptor = open(
+            "\(dataDirectory)/mariadb/\(numbers.max { ($0.count, $0) < ($1.count, $1) } ?? "")", O_RDONLY | O_CLOEXEC)
         defer { close(descriptor) }
         return (try? FileIO.read(descriptor, from: 0, count: 4096)) ?? []
     }
@@ -89,7 +104,9 @@ struct BackupAccess: Sendable {
 extension History {
     var archiveEnd: ArchiveEnd { ArchiveEnd(position: end, time: endTime) }
 
-    func contents() throws(OperationFailure) -> HistoryContents { HistoryContents(baseTimes: try baseTimes(), lastDrill: lastDrill()) }
+    func contents() throws(OperationFailure) -> HistoryContents {
+        HistoryContents(baseTimes: try baseTimes(), lastDrill: lastDrill())
+    }
 }
 
 extension DispatchQueue {

@@ -51,7 +51,8 @@ import SystemIO
     }
 
     func status(of id: String) -> BackupJobStatus {
-        jobs.first { $0.id == id }?.status ?? .failed("the job was lost in a restart or a change of master; run it again")
+        jobs.first { $0.id == id }?.status
+            ?? .failed("the job was lost in a restart or a change of master; run it again")
     }
 
     private func run(
@@ -73,7 +74,8 @@ import SystemIO
     func search(_ query: LogQuery, in history: History, job: Job) {
         let search: LogSearch = LogSearch(query)
         job.report("searching the archive")
-        run(job, on: searches, done: { _ in }) { () throws(OperationFailure) in .done(try search.run(current: history)) }
+        run(job, on: searches, done: { _ in }) { () throws(OperationFailure) in .done(try search.run(current: history))
+        }
     }
 
     func restoreTable(
@@ -86,8 +88,10 @@ import SystemIO
             let live = try access.connect()
             try restore.check(on: live)
             try history.writeState()
-            let plan = try RestorePlan(history.repository, target: target, history: request.history, preferring: history.id)
-            let restored = try RestoredDatabase(plan, work: access.scratchDirectory, program: access.serverProgram, progress: job.report)
+            let plan = try RestorePlan(
+                history.repository, target: target, history: request.history, preferring: history.id)
+            let restored = try RestoredDatabase(
+                plan, work: access.scratchDirectory, program: access.serverProgram, progress: job.report)
             let count = try restore.run(from: restored, to: live) { text in
                 job.report(text)
                 // These batches bypass flow control, so they make way while applications are throttled.
@@ -97,7 +101,9 @@ import SystemIO
         }
     }
 
-    func drill(_ history: History, _ access: BackupAccess, done: @escaping @LoopActor @Sendable (OperationFailure?) -> Void) {
+    func drill(
+        _ history: History, _ access: BackupAccess, done: @escaping @LoopActor @Sendable (OperationFailure?) -> Void
+    ) {
         run(Job(), on: restores, done: done) { () throws(OperationFailure) in
             let plan = try RestorePlan(history.repository, target: .latest, history: history.id)
             _ = try RestoredDatabase.drill(plan, work: access.scratchDirectory, program: access.serverProgram) { _ in }

@@ -22,7 +22,8 @@ package import Telemetry
     var nodeStatuses: [NodeStatus] { get }
 }
 
-/// Performs the actions of a `BackupMachine`, and starts operators' jobs. It keeps the node's log until that is archived.
+/// Performs the actions of a `BackupMachine`, and starts operators' jobs. It keeps the node's log until that is
+/// archived.
 @LoopActor package final class BackupService {
     private let context: NodeContext
     private unowned let delegate: any BackupDelegate
@@ -49,8 +50,10 @@ package import Telemetry
     private var conditions: BackupConditions {
         func seconds(_ interval: String) -> Int? { BackupSettings.milliseconds(in: interval).map { $0 / 1000 } }
         return BackupConditions(
-            duty: delegate.backupDuty, epoch: context.directory.state.hardState.epoch, nowMs: EventLoop.nowMs(), now: .now,
-            intervals: BackupIntervals(baseSeconds: seconds(settings.schedule), drillSeconds: seconds(settings.verifySchedule)),
+            duty: delegate.backupDuty, epoch: context.directory.state.hardState.epoch, nowMs: EventLoop.nowMs(),
+            now: .now,
+            intervals: BackupIntervals(
+                baseSeconds: seconds(settings.schedule), drillSeconds: seconds(settings.verifySchedule)),
             hasRunningJob: jobs.hasRunningJob)
     }
 
@@ -82,7 +85,8 @@ package import Telemetry
                 base?.backup.stop()
             case .takeBase: if let history = archiver?.history { takeBase(history, for: job) }
             case .drill: if let history = archiver?.history { drill(history) }
-            case .reportFailure(let reason): context.log.warning("the backup repository cannot be used", ["why": reason])
+            case .reportFailure(let reason):
+                context.log.warning("the backup repository cannot be used", ["why": reason])
             case .reportBrokenChain(let reason):
                 context.log.logAndAudit("the archive starts a new history", ["why": reason], as: .warning)
             }
@@ -102,7 +106,9 @@ package import Telemetry
         case .open(let replacing): open(access, replacing: replacing)
         case .review(let mayExpire):
             guard let history = archiver?.history else { return ask { .failed("the archive is not open") } }
-            ask { () throws(OperationFailure) in .reviewed(history: history.id, try access.review(history, mayExpire: mayExpire)) }
+            ask { () throws(OperationFailure) in
+                .reviewed(history: history.id, try access.review(history, mayExpire: mayExpire))
+            }
         }
     }
 
@@ -123,8 +129,11 @@ package import Telemetry
             switch result {
             case .failure(let failure): perform(machine.repositoryAnswered(.failed(failure.description), conditions))
             case .success(let (history, contents)):
-                let isInLog: Bool = history.end <= context.appliedPosition.value && delegate.logHistory?.contradicts(history.end) != true
-                let answer: BackupMachine.Answer = .opened(history: history.id, history.archiveEnd, contents, isInLog: isInLog)
+                let isInLog: Bool =
+                    history.end <= context.appliedPosition.value
+                    && delegate.logHistory?.contradicts(history.end) != true
+                let answer: BackupMachine.Answer = .opened(
+                    history: history.id, history.archiveEnd, contents, isInLog: isInLog)
                 perform(machine.repositoryAnswered(answer, conditions), opened: history)
             }
         }
@@ -168,14 +177,16 @@ package import Telemetry
     }
 
     private func audit(_ job: String, _ failure: OperationFailure?) {
-        context.log.logAndAudit("a backup job has ended", ["job": job, "result": failure?.description ?? "it has succeeded"])
+        context.log.logAndAudit(
+            "a backup job has ended", ["job": job, "result": failure?.description ?? "it has succeeded"])
     }
 
     // MARK: Commands
 
     package func perform(_ action: BackupAction, _ message: String) throws(ReplyError) -> AdminTable {
         guard isConfigured else {
-            throw ReplyError(.badRequest, "this node has no backups; set backup.repository on all nodes, and restart them")
+            throw ReplyError(
+                .badRequest, "this node has no backups; set backup.repository on all nodes, and restart them")
         }
         let request: BackupRequest = BackupRequest(action, message: message) { Moment($0) }
         if case .status(let id) = request { return jobs.status(of: id).table }
@@ -190,14 +201,21 @@ package import Telemetry
     }
 
     /// A job sees everything that was committed before it was requested.
-    private func start(_ request: BackupRequest, _ job: BackupJobs.Job, onceArchived needed: ArchiveEnd, attemptsLeft: Int) {
+    private func start(
+        _ request: BackupRequest, _ job: BackupJobs.Job, onceArchived needed: ArchiveEnd, attemptsLeft: Int
+    ) {
         guard let history = archiver?.history, history.end >= needed.position, history.endTime >= needed.time,
             base == nil || request != .create
         else {
-            guard attemptsLeft > 0 else { return job.finish(.failed(machine.error ?? "the archive has not caught up in 30 s")) }
-            job.report(base.map { "waiting for a running base backup: \($0.backup.progress)" } ?? "waiting for the archive")
+            guard attemptsLeft > 0 else {
+                return job.finish(.failed(machine.error ?? "the archive has not caught up in 30 s"))
+            }
+            job.report(
+                base.map { "waiting for a running base backup: \($0.backup.progress)" } ?? "waiting for the archive")
             let left: Int = attemptsLeft - (base == nil ? 1 : 0)
-            context.loop.after(milliseconds: 100) { [self] in start(request, job, onceArchived: needed, attemptsLeft: left) }
+            context.loop.after(milliseconds: 100) { [self] in
+                start(request, job, onceArchived: needed, attemptsLeft: left)
+            }
             return
         }
         switch request {

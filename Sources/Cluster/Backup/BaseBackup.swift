@@ -18,9 +18,16 @@ import Snapshots
     private var done: (@LoopActor (Result<Position, OperationFailure>) -> Void)?
 
     /// Slaves are asked first, the most advanced one before the others.
-    init(_ context: NodeContext, _ history: History, nodes: [NodeStatus], done: @escaping @LoopActor (Result<Position, OperationFailure>) -> Void) {
-        (self.context, self.history, self.done) = (context, history, done)
-        let slaves = nodes.filter { $0.role == .slave && $0.state.isReplicating }.sorted { $0.appliedPosition > $1.appliedPosition }
+    init(
+        _ context: NodeContext, _ history: History, nodes: [NodeStatus],
+        done: @escaping @LoopActor (Result<Position, OperationFailure>) -> Void
+    ) {
+        self.context = context
+        self.history = history
+        self.done = done
+        let slaves = nodes.filter { $0.role == .slave && $0.state.isReplicating }.sorted {
+            $0.appliedPosition > $1.appliedPosition
+        }
         donors = slaves + nodes.filter { $0.id == context.id }
         context.loop.after(milliseconds: 0) { [self] in askNextDonor(after: "no node can provide a snapshot") }
     }
@@ -61,8 +68,13 @@ private final class BaseReceiver: SnapshotReceiver, @unchecked Sendable {
     private let onEvent: @Sendable (SnapshotRestore.Event) -> Void
     private var writer: BaseWriter?
 
-    init(_ history: History, serverOptions: [String: String], onEvent: @escaping @Sendable (SnapshotRestore.Event) -> Void) {
-        (writer, self.serverOptions, self.onEvent) = (BaseWriter(history), serverOptions, onEvent)
+    init(
+        _ history: History, serverOptions: [String: String],
+        onEvent: @escaping @Sendable (SnapshotRestore.Event) -> Void
+    ) {
+        writer = BaseWriter(history)
+        self.serverOptions = serverOptions
+        self.onEvent = onEvent
     }
 
     func start() {}

@@ -193,7 +193,8 @@ package struct BackupMachine: Sendable {
         case .leavingHistory: conditions.duty == .master ? .readHistoryID : nil
         case .opening: conditions.duty == .master ? .open(replacing: broken?.history) : nil
         // A running restore may be reading the oldest objects, and a running base backup has no manifest yet.
-        case .archiving(_, let isTakingBase): .review(mayExpire: !isDrilling && !conditions.hasRunningJob && !isTakingBase)
+        case .archiving(_, let isTakingBase):
+            .review(mayExpire: !isDrilling && !conditions.hasRunningJob && !isTakingBase)
         }
     }
 
@@ -244,10 +245,13 @@ package struct BackupMachine: Sendable {
     package func healthProblem(_ conditions: BackupConditions) -> String? {
         if let error { return "Backups do not work: \(error)." }
         if case .observing(let stalledAt?) = state {
-            return "The archive is complete only up to \(stalledAt.text); check that the master has the same backup settings."
+            return
+                "The archive is complete only up to \(stalledAt.text); check that the master has the same backup settings."
         }
         guard conditions.isMaster else { return nil }
-        if let broken { return "The backup chain is broken, because \(broken.reason); a new base backup will continue it." }
+        if let broken {
+            return "The backup chain is broken, because \(broken.reason); a new base backup will continue it."
+        }
         if let reason = schedule.baseError { return "The last base backup has failed: \(reason)." }
         if let reason = schedule.drillError { return "The last restore drill has failed: \(reason)." }
         let time: Moment = history == nil ? lastArchiving : end?.time ?? lastArchiving

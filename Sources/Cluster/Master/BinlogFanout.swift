@@ -55,7 +55,9 @@ import ReplicationLog
         stream.releaseCommits(upTo: stream.lastTransaction)
         let position = stream.lastTransaction
         endStreamAndDetachFeeds()
-        (readsWithoutSlaves, delaysCommits, mayStartReading) = (false, false, { true })
+        readsWithoutSlaves = false
+        delaysCommits = false
+        mayStartReading = { true }
         if !feeds.isEmpty { openStream(after: position) }
     }
 
@@ -98,7 +100,8 @@ import ReplicationLog
 
     private func openStream(after position: Position) {
         eventRing = EventRing(after: position, bytesMax: Self.ringBytesMax)
-        (isPaused, gtidGapDescription) = (false, nil)
+        isPaused = false
+        gtidGapDescription = nil
         var reader = BinlogStream.Consumer(
             take: { [weak self] in self?.distributeFrame($0, $1, $2) ?? false }, gone: { [weak self] in self?.streamFailed($0) })
         reader.delaysCommits = delaysCommits

@@ -210,7 +210,10 @@ import Telemetry
         context.appliedPosition.quorumLimit = nil
         // Release the waiting commits before disabling semi-sync. Otherwise the database would commit transactions that were never counted.
         fanout.releaseAllCommits()
-        (state, quorumLostSinceMs, isQuorumLossLogged, pendingCommitTimes) = (.open, nil, false, [])
+        state = .open
+        quorumLostSinceMs = nil
+        isQuorumLossLogged = false
+        pendingCommitTimes = []
         // Notify the slaves that they may now apply transactions without waiting for a commit position.
         onCommitPositionMoved?()
         guard isDatabaseUp else { return }
@@ -247,7 +250,9 @@ import Telemetry
     package func close() {
         isClosed = true
         isDatabaseUp = false
-        (onWatermarkMoved, onCommitPositionMoved, onStartupLogReplicated) = (nil, nil, nil)
+        onWatermarkMoved = nil
+        onCommitPositionMoved = nil
+        onStartupLogReplicated = nil
         context.appliedPosition.quorumLimit = nil
     }
 
@@ -260,7 +265,8 @@ import Telemetry
                 context.log.logAndAudit(
                     "enough nodes are within reach again", ["nodes": "\(requiredCopies)", "without_writes_ms": "\(EventLoop.nowMs() - since)"])
             }
-            (quorumLostSinceMs, isQuorumLossLogged) = (nil, false)
+            quorumLostSinceMs = nil
+            isQuorumLossLogged = false
             return
         }
         quorumLostSinceMs = quorumLostSinceMs ?? EventLoop.nowMs()

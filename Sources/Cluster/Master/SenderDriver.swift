@@ -172,7 +172,8 @@ package import Replication
     package func sendUpdate(_ commitment: CommitLimit) {
         guard isReceiving else { return }
         guard commitment != sentCommitLimit else { return }
-        (pendingControlFrames.commitLimit, sentCommitLimit) = (commitment, commitment)
+        pendingControlFrames.commitLimit = commitment
+        sentCommitLimit = commitment
         flushControlFrames()
     }
 

@@ -25,7 +25,8 @@ import Replication
     private lazy var broadcaster = CommitIndexBroadcaster(loop) { [weak self] in self?.broadcastCommitLimit(mayDefer: true) }
 
     init(_ loop: EventLoop, _ fanout: BinlogFanout) {
-        (self.loop, self.fanout) = (loop, fanout)
+        self.loop = loop
+        self.fanout = fanout
         fanout.defersFrame = { [weak self] in self?.defersFrame(bytes: $0, endingAt: $1) ?? false }
     }
 

@@ -103,8 +103,12 @@ package import Telemetry
         let now = EventLoop.nowMs()
         // This runs for every received chunk of the log, so skip repeated calls within one millisecond.
         guard now != leaderLastHeardMs || election.leader != id || epoch != election.epoch else { return }
-        if id != lastHeardLeader { (earlierLeaderHeardMs, lastHeardLeader) = (leaderLastHeardMs, id) }
-        (leaderLastHeardMs, lastHadLeaderMs) = (now, now)
+        if id != lastHeardLeader {
+            earlierLeaderHeardMs = leaderLastHeardMs
+            lastHeardLeader = id
+        }
+        leaderLastHeardMs = now
+        lastHadLeaderMs = now
         failoverTimer.recordContact(id, nowMs: now)
         // This is the hot path, so the timer is not rescheduled. When it fires, `tick` finds that the election deadline has moved.
         let actions = election.recordLeaderContact(id, epoch: epoch, nowMs: now)

@@ -98,8 +98,14 @@ package struct ApplyMonitor: Sendable {
         // Running threads do not clear an earlier failure: a long transaction that is being retried may still fail in the same way.
         guard !look.isSQLThreadRunning || !look.isIOThreadRunning else { return nil }
         let explanation = look.explanation.isEmpty ? "its replica threads are not running" : look.explanation
-        if currentFailure?.errorNumber != look.errorNumber { (sampleCount, failingSinceMs) = (0, nowMs) }
-        if currentFailure == nil { (sampleCount, failingSinceMs) = (0, nowMs) }
+        if currentFailure?.errorNumber != look.errorNumber {
+            sampleCount = 0
+            failingSinceMs = nowMs
+        }
+        if currentFailure == nil {
+            sampleCount = 0
+            failingSinceMs = nowMs
+        }
         sampleCount += 1
         let found = ApplyFailure(error: look.errorNumber, explanation: explanation, after: look.applied, isLasting: isPermanent(look, nowMs: nowMs))
         currentFailure = found

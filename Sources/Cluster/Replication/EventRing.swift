@@ -43,7 +43,8 @@ package struct EventRing: Sendable {
     package mutating func dropFirst() {
         guard droppedSlotCount < batches.count else { return }
         let oldest = batches[droppedSlotCount]
-        (startsAfter, startsMidTransaction) = (oldest.lastTransaction, oldest.endsMidTransaction)
+        startsAfter = oldest.lastTransaction
+        startsMidTransaction = oldest.endsMidTransaction
         totalBytes -= oldest.frame.count
         batches[droppedSlotCount] = Batch(frame: [], lastTransaction: oldest.lastTransaction, endsMidTransaction: oldest.endsMidTransaction)
         droppedSlotCount += 1

@@ -19,7 +19,9 @@ struct EventStreamParser: Sendable {
 
     /// Starts a stream that continues after `position`.
     mutating func begin(after position: Position) {
-        (lastTransaction, eventPrefix, partialEvent) = (position, [], nil)
+        lastTransaction = position
+        eventPrefix = []
+        partialEvent = nil
         groupTracker.reset()
     }
 
@@ -27,7 +29,8 @@ struct EventStreamParser: Sendable {
     /// still perform the actions added so far.
     mutating func consume(_ bytes: [UInt8], isMore: Bool, _ actions: inout [ReceiverMachine.Action]) throws(LinkRefusal) {
         if !isMore, partialEvent != nil || !eventPrefix.isEmpty {
-            (eventPrefix, partialEvent) = ([], nil)
+            eventPrefix = []
+            partialEvent = nil
             groupTracker.reset()
             actions.append(.dropOpenGroup)
         }

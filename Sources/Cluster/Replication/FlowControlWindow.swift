@@ -46,13 +46,15 @@ package struct FlowControlWindow: Sendable {
     package mutating func taken(upTo total: UInt64, nowMs: Int) -> Bool {
         guard total <= sent else { return false }
         guard total > taken else { return true }
-        (taken, lastConsumedMs) = (total, nowMs)
+        taken = total
+        lastConsumedMs = nowMs
         guard let transitMeasurement, transitMeasurement.end <= taken else { return true }
         let fitting = windowBytes * targetTransitMs / max(1, nowMs - transitMeasurement.beganMs)
         // Cap growth by the peak in flight: a mostly unused window is no evidence that the link can carry more.
         windowBytes = min(max(fitting, windowBytes / 2), windowBytes * 2, peakInFlightBytes * 4, bytesMax)
         windowBytes = max(windowBytes, Self.bytesMin)
-        (self.transitMeasurement, peakInFlightBytes) = (nil, inFlightBytes)
+        self.transitMeasurement = nil
+        peakInFlightBytes = inFlightBytes
         return true
     }
 }

@@ -178,7 +178,8 @@ package enum Frame: Equatable, Sendable {
             self.memberListStamp = members
             self.received = received
             self.applied = applied
-            (self.state, self.cause) = (state, cause)
+            self.state = state
+            self.cause = cause
         }
     }
 }

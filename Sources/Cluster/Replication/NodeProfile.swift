@@ -62,7 +62,8 @@ package struct NodeProfile: Equatable, Sendable {
     package var snapshotCount: Int?
 
     package init(layout: [String: String] = [:], problem: String? = nil, clusterVersion: ProtocolVersion? = nil) {
-        (self.sharedSettings, self.clusterVersion) = (layout, clusterVersion)
+        self.sharedSettings = layout
+        self.clusterVersion = clusterVersion
         self.healthProblem = problem.map { String($0.prefix(Self.problemCharactersMax)) }
     }
 

@@ -34,7 +34,8 @@ package struct RebuildPolicy: Sendable {
     /// A snapshot replaced the database because the transaction after `after` failed. `isInUse` means that the database now runs on it.
     package mutating func recordRebuild(after: Position, isInUse: Bool, nowMs: Int) {
         consecutiveRebuilds = lastFailurePosition != nil && nowMs - lastRebuildEndedMs < 2 * Self.backoff.maxMs ? consecutiveRebuilds + 1 : 1
-        (lastFailurePosition, lastRebuildEndedMs) = (after, nowMs)
+        lastFailurePosition = after
+        lastRebuildEndedMs = nowMs
         if isInUse { rebuildCount += 1 }
     }
 

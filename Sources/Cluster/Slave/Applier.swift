@@ -50,7 +50,10 @@ import Replication
     ]
 
     package init(_ loop: EventLoop, _ database: LocalDatabase, _ log: NodeLog) {
-        (self.loop, self.database, appliedPosition, self.log) = (loop, database, database.appliedPosition, log)
+        self.loop = loop
+        self.database = database
+        appliedPosition = database.appliedPosition
+        self.log = log
         memoryErrorSkipper = MemoryTableErrorSkipper(database.replica, log)
     }
 
@@ -107,7 +110,8 @@ import Replication
 
     /// Stops the replica threads until `resume`. With `aborts`, the current transaction is rolled back at once.
     func suspend(aborts: Bool = false, _ done: @escaping @LoopActor (String?) -> Void) {
-        (isSuspended, suspensionCount) = (true, suspensionCount + 1)
+        isSuspended = true
+        suspensionCount = suspensionCount + 1
         let stopped: LocalDatabase.ResultHandler<Void> = { if case .failure(let error) = $0 { done("\(error)") } else { done(nil) } }
         if aborts { database.replica.abortThreads(done: stopped) } else { database.replica.stopThreads(done: stopped) }
     }
@@ -115,7 +119,8 @@ import Replication
     func resume(_ done: @escaping @LoopActor () -> Void) {
         guard isDatabaseUp else { return done() }
         database.replica.resumeThreads { [self] in
-            (isSuspended, suspensionCount) = (false, suspensionCount + 1)
+            isSuspended = false
+            suspensionCount = suspensionCount + 1
             done()
         }
     }

@@ -28,7 +28,9 @@ import ReplicationLog
     private var newRowLimits: [TableMap.Name: Int] = [:]
 
     init(_ loop: EventLoop, _ journal: Journal, _ appliedPosition: AppliedPosition) {
-        (self.loop, self.journal, self.appliedPosition) = (loop, journal, appliedPosition)
+        self.loop = loop
+        self.journal = journal
+        self.appliedPosition = appliedPosition
     }
 
     /// No later transaction has been sent.

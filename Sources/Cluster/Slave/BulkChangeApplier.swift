@@ -32,7 +32,10 @@ import Replication
     private var wait: AppliedPosition.WaitHandle?
 
     init(_ context: NodeContext, _ window: ApplyWindow, _ applier: Applier) {
-        (self.context, self.window, self.applier, indexes) = (context, window, applier, TemporaryIndexes(context, window))
+        self.context = context
+        self.window = window
+        self.applier = applier
+        indexes = TemporaryIndexes(context, window)
     }
 
     /// Whether a trial is in progress, or an index may exist.

@@ -139,7 +139,8 @@ import SystemIO
             checksum: Digests.crc32,
             timeoutMs: context.settings.replication.peerTimeoutMs, nowMs: EventLoop.nowMs(), profile: delegate.nodeProfile)
         frameReader = FrameReader()
-        (isLogStreamPaused, consumedLogBytes) = (false, 0)
+        isLogStreamPaused = false
+        consumedLogBytes = 0
         // Heartbeats from an earlier leader, received while taking a snapshot, do not count for this link.
         hasHeartbeatOnLink = false
         receivedBytes = 0
@@ -315,7 +316,9 @@ import SystemIO
     private func completeAdmission(_ master: NodeID, _ epoch: Epoch) {
         // A new epoch may have begun while the database's server ID was being set.
         guard epoch >= delegate.elections.epoch else { return dropAndReconnect("epoch \(delegate.elections.epoch) has begun") }
-        (leader, self.epoch, hasIncompatibleSettings) = (master, epoch, false)
+        leader = master
+        self.epoch = epoch
+        hasIncompatibleSettings = false
         delegate.admittedToCluster()
         let current = channel
         reportLeaderAlive()

@@ -319,7 +319,8 @@ import SystemIO
     private func startApplying(_ repaired: Position?, _ done: @escaping @LoopActor (String?) -> Void) {
         bulkChanges.cancel()
         let applied = context.appliedPosition.value
-        (window.options.approvedSequence, window.options.mergesAfter) = (applied.sequence, 0)
+        window.options.approvedSequence = applied.sequence
+        window.options.mergesAfter = 0
         bulkChanges.indexes.recover { [self] problem in
             if let problem { return done(problem) }
             binlog.prepare(at: applied) { [self] problem in if let problem { done(problem) } else { startReplicaThreads(repaired, done) } }
@@ -441,6 +442,9 @@ import SystemIO
         isClosed = true
         stopApplying()
         binlogServer.close()
-        (journal.onGrew, journal.onBecameDurable, journal.onCapacityFreed, journal.onWriteFailed) = (nil, nil, nil, nil)
+        journal.onGrew = nil
+        journal.onBecameDurable = nil
+        journal.onCapacityFreed = nil
+        journal.onWriteFailed = nil
     }
 }

@@ -30,7 +30,10 @@ import SystemIO
     private var waiters: [Completion] = []
 
     init(_ context: NodeContext, _ journal: Journal, _ window: ApplyWindow, _ applier: Applier) {
-        (self.context, self.journal, self.window, self.applier) = (context, journal, window, applier)
+        self.context = context
+        self.journal = journal
+        self.window = window
+        self.applier = applier
     }
 
     var isPartial: Bool { context.directory.state.hasPartialBinlog }
@@ -40,7 +43,8 @@ import SystemIO
 
     /// Call this while the replica threads are stopped, before they start for the first time.
     func prepare(at applied: Position, _ done: @escaping Completion) {
-        (window.options.controlsLogging, window.options.omitsBinlog) = (mayOmit, isPartial && mayOmit)
+        window.options.controlsLogging = mayOmit
+        window.options.omitsBinlog = isPartial && mayOmit
         guard isPartial, !mayOmit else { return done(nil) }
         restart(at: applied, done)
     }

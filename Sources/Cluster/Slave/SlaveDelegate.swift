@@ -51,7 +51,8 @@ extension SlaveDelegate {
     var nodeProfile: NodeProfile {
         var profile = NodeProfile(layout: context.clusterWideServerSettings, problem: localProblem)
         profile.hasNoReaders = !context.isWitness && !context.database.hasRecentReaders.isSet
-        (profile.rebuildRequest, profile.verification) = (rebuildRequest, differencesText)
+        profile.rebuildRequest = rebuildRequest
+        profile.verification = differencesText
         profile.hasManualFailover = context.settings.failover.mode == .manual
         profile.snapshotCount = context.counters.snapshotReceiveTimes.count
         return profile

@@ -31,7 +31,10 @@ import Telemetry
     /// Increases whenever the steps in progress become obsolete.
     private var generation: Int = 0
 
-    init(_ context: NodeContext, _ window: ApplyWindow) { (self.context, self.window) = (context, window) }
+    init(_ context: NodeContext, _ window: ApplyWindow) {
+        self.context = context
+        self.window = window
+    }
 
     var mayExist: Bool { !names.isEmpty }
     private var admin: TemporaryIndexAdmin { context.database.temporaryIndexes }

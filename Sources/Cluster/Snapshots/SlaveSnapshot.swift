@@ -66,7 +66,14 @@ import SystemIO
     private var isRequested: Bool = false
     /// Whether the snapshot is this node's first data. Such a node serves nothing yet, so it neither needs a turn nor delays another node.
     private var isFirstCopy: Bool = false
-    private var state = State.idle { didSet { if case .idle = state { (isRequested, isFirstCopy) = (false, false) } } }
+    private var state = State.idle {
+        didSet {
+            if case .idle = state {
+                isRequested = false
+                isFirstCopy = false
+            }
+        }
+    }
     private var backoff: Backoff = Backoff(initialMs: 2000, maxMs: 60_000)
     private var retryTimer: TimerID?
     private var earliestStartMs = 0
@@ -156,7 +163,8 @@ import SystemIO
         case .idle, .replacing: return
         }
         context.log.notice("the database applies again, so no snapshot is taken")
-        (rebuild, state) = (nil, .idle)
+        rebuild = nil
+        state = .idle
         slave.resumeLink()
     }
 
@@ -236,7 +244,8 @@ import SystemIO
     private func fetchEnded(_ end: SnapshotFetch.Outcome, _ donor: NodeStatus) {
         switch end {
         case .ready(let position, let kind):
-            (lastSlaveSnapshotPosition, auditTrail.donor) = (donor.role == .slave ? position : nil, donor.id)
+            lastSlaveSnapshotPosition = donor.role == .slave ? position : nil
+            auditTrail.donor = donor.id
             installSnapshot(position, kind)
         case .failed(let why):
             if !skipToNextDonor(donor, why) { scheduleRetry("\(donor.donorDescription): \(why)") }
@@ -277,7 +286,8 @@ import SystemIO
         state = .replacing(position)
         backoff.reset()
         let isForced = forcedSnapshotReason != nil
-        (forcedSnapshotReason, replacesDivergedDatabase) = (nil, isForced)
+        forcedSnapshotReason = nil
+        replacesDivergedDatabase = isForced
         do throws(SystemError) { try context.directory.store(unsettled: nil) } catch { return giveUp("\(error)") }
         // A logical snapshot is loaded when the node next connects to the database.
         do { if kind == .logical { try logicalRestore.markLoadPending(position) } } catch { return giveUp("\(error)") }

@@ -22,7 +22,8 @@ import Telemetry
 
     mutating func recordStart(_ why: String) {
         let isAgain = lastAbandonReason != nil && EventLoop.nowMs() - lastAbandonedMs < Self.sameIncidentWindowMs
-        (startTimeAndReason, hasFailedAttempt) = ((EventLoop.nowMs(), why), false)
+        startTimeAndReason = (EventLoop.nowMs(), why)
+        hasFailedAttempt = false
         if isAgain { return context.log.notice("taking a snapshot", ["why": why]) }
         lastAbandonReason = nil
         context.log.logAndAudit("taking a snapshot", ["why": why])
@@ -35,7 +36,8 @@ import Telemetry
         // The lines after the first are a tool's output and go only to the regular log.
         let cause = String(why.prefix { $0 != "\n" }.prefix(Self.causeLengthMax))
         if lastAbandonReason != cause { AuditLog.shared.addEvent(event, [("why", cause), ("took_ms", elapsedMs.map { "\($0)" } ?? "-")]) }
-        (lastAbandonReason, lastAbandonedMs) = (cause, EventLoop.nowMs())
+        lastAbandonReason = cause
+        lastAbandonedMs = EventLoop.nowMs()
     }
 
     private var elapsedMs: Int? { startTimeAndReason.map { EventLoop.nowMs() - $0.atMs } }
@@ -55,6 +57,7 @@ import Telemetry
                 "position": "\(position)", "took_ms": elapsedMs.map { "\($0)" } ?? "-", "why": startTimeAndReason?.why ?? "-",
                 "from_node": donor.map { "\($0)" } ?? "-",
             ])
-        (startTimeAndReason, lastAbandonReason) = (nil, nil)
+        startTimeAndReason = nil
+        lastAbandonReason = nil
     }
 }

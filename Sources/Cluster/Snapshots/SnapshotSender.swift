@@ -175,7 +175,10 @@ extension StreamHash: StreamDigest {}
         // The backup tool may produce no output for a long time, so send a keepalive.
         sendQueuePosition(behind: 0)
         let now = EventLoop.nowMs()
-        if consumedBytes != channel.totalBytesSent || !channel.isOutputFull { (consumedBytes, lastProgressMs) = (channel.totalBytesSent, now) }
+        if consumedBytes != channel.totalBytesSent || !channel.isOutputFull {
+            consumedBytes = channel.totalBytesSent
+            lastProgressMs = now
+        }
         guard now - lastProgressMs > context.settings.replication.peerTimeoutMs else { return }
         fail("the joiner read nothing for \(now - lastProgressMs) ms")
     }

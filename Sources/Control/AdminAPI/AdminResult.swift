@@ -25,7 +25,9 @@ package enum AdminResult: Sendable {
         let mayHaveLostWrites: Bool
 
         package init(_ nodes: [NodeID], logEnd: Position?, mayHaveLostWrites: Bool) {
-            (self.nodes, self.logEnd, self.mayHaveLostWrites) = (nodes, logEnd, mayHaveLostWrites)
+            self.nodes = nodes
+            self.logEnd = logEnd
+            self.mayHaveLostWrites = mayHaveLostWrites
         }
     }
 
@@ -83,7 +85,9 @@ package struct AdminTable: Sendable {
     package let position: Position?
 
     package init(_ columns: [String], _ rows: [[String?]], at position: Position? = nil) {
-        (self.columns, self.rows, self.position) = (columns, rows, position)
+        self.columns = columns
+        self.rows = rows
+        self.position = position
     }
 }
 
@@ -93,5 +97,8 @@ package struct StockReplica: Sendable {
     let address: String
     package var lastSentPosition = Position.start
 
-    package init(serverID: UInt32, address: String) { (self.serverID, self.address) = (serverID, address) }
+    package init(serverID: UInt32, address: String) {
+        self.serverID = serverID
+        self.address = address
+    }
 }

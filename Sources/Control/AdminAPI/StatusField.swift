@@ -23,7 +23,10 @@ package struct StatusField: Equatable, Sendable {
     package let name: String
     package let value: Value
 
-    package init(_ name: String, value: Value) { (self.name, self.value) = (name, value) }
+    package init(_ name: String, value: Value) {
+        self.name = name
+        self.value = value
+    }
     package init(_ name: String, _ text: String) { self.init(name, value: .text(text)) }
     package init(_ name: String, _ position: Position) { self.init(name, value: .position(position)) }
     package init(_ name: String, _ number: some BinaryInteger) { self.init(name, value: .number(Int(clamping: number))) }

@@ -6,7 +6,11 @@ package struct TokenProof: Equatable, Sendable {
     /// The hash of the certificate that the node presented on the request's connection. The node fills it in.
     package var certificateHash: [UInt8]?
 
-    package init(tokenID: String, nonce: String, proof: String) { (self.tokenID, self.nonce, self.proof) = (tokenID, nonce, proof) }
+    package init(tokenID: String, nonce: String, proof: String) {
+        self.tokenID = tokenID
+        self.nonce = nonce
+        self.proof = proof
+    }
 
     package var line: String { ".join \(tokenID) \(nonce) \(proof)" }
 }

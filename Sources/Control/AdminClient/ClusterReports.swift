@@ -9,7 +9,10 @@ package struct ClusterReports {
     private let client: ClusterClient
     private let terminal: Terminal
 
-    package init(_ client: ClusterClient, _ terminal: Terminal) { (self.client, self.terminal) = (client, terminal) }
+    package init(_ client: ClusterClient, _ terminal: Terminal) {
+        self.client = client
+        self.terminal = terminal
+    }
 
     /// Returns the exit code.
     package func status() throws(CommandFailure) -> Int32 {
@@ -30,7 +33,9 @@ package struct ClusterReports {
         let cluster = try client.overview()
         let rows = try client.run(.settings, on: cluster.master?.id ?? cluster.reportedBy).rows.filter { $0.count >= 2 }
         terminal.result(
-            rows.isEmpty ? ["The cluster has no settings. SET GLOBAL on any node adds one."] : StatusScreen.table(["NAME", "VALUE"], rows),
+            rows.isEmpty
+                ? ["The cluster has no settings. SET GLOBAL on any node adds one."]
+                : StatusScreen.table(["NAME", "VALUE"], rows),
             json: .object([("settings", .object(rows.map { ($0[0] ?? "", JSONValueTree(inferredFrom: $0[1])) }))]))
     }
 
@@ -38,9 +43,14 @@ package struct ClusterReports {
         let rows = Array(try client.request(".history").rows.filter { $0.count >= 5 }.suffix(limit))
         let shown = rows.map { row -> [String?] in
             let (time, summary) = (row[0] ?? "", row[3] ?? "")
-            return [time.prefix(10) + " " + time.dropFirst(11).prefix(8), row[1], summary.prefix(1).uppercased() + summary.dropFirst()]
+            return [
+                time.prefix(10) + " " + time.dropFirst(11).prefix(8), row[1],
+                summary.prefix(1).uppercased() + summary.dropFirst(),
+            ]
         }
-        terminal.result(StatusScreen.table(["TIME (UTC)", "NODE", "EVENT"], shown), json: .object([("events", Self.eventsJSON(rows))]))
+        terminal.result(
+            StatusScreen.table(["TIME (UTC)", "NODE", "EVENT"], shown),
+            json: .object([("events", Self.eventsJSON(rows))]))
     }
 
     static func eventsJSON(_ rows: [[String?]]) -> JSONValueTree {
@@ -48,7 +58,8 @@ package struct ClusterReports {
             rows.filter { $0.count >= 5 }.map { row in
                 let details = (FlatJSON.members(of: Array((row[4] ?? "").utf8)) ?? [:]).sorted { $0.key < $1.key }
                 return .object([
-                    ("time", .text(row[0])), ("node", JSONValueTree(inferredFrom: row[1])), ("event", .text(row[2])), ("summary", .text(row[3])),
+                    ("time", .text(row[0])), ("node", JSONValueTree(inferredFrom: row[1])), ("event", .text(row[2])),
+                    ("summary", .text(row[3])),
                     ("details", .object(details.map { ($0, JSONValueTree(inferredFrom: $1)) })),
                 ])
             })

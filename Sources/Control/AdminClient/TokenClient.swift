@@ -8,7 +8,10 @@ package struct TokenClient {
     private let client: ClusterClient
     private let terminal: Terminal
 
-    package init(_ client: ClusterClient, _ terminal: Terminal) { (self.client, self.terminal) = (client, terminal) }
+    package init(_ client: ClusterClient, _ terminal: Terminal) {
+        self.client = client
+        self.terminal = terminal
+    }
 
     package static func instructions(token: String, expiry: String) -> [String] {
         [
@@ -20,7 +23,8 @@ package struct TokenClient {
     package func create(lifetimeSeconds: Int) throws(CommandFailure) {
         let reply = try client.request(".token create \(lifetimeSeconds)")
         terminal.result(
-            Self.instructions(token: reply["token"] ?? "", expiry: reply["expires"] ?? ""), json: .object(reply.fields.map { ($0, .text($1)) }))
+            Self.instructions(token: reply["token"] ?? "", expiry: reply["expires"] ?? ""),
+            json: .object(reply.fields.map { ($0, .text($1)) }))
     }
 
     /// The rows have the columns node, id, state and expires.
@@ -30,7 +34,9 @@ package struct TokenClient {
         for node in cluster.members {
             do throws(CommandFailure) {
                 guard node.state != nil else { throw CommandFailure("it does not answer") }
-                rows += try client.run(.listTokens, on: node.id).rows.filter { $0.count >= 3 }.map { ["\(node.id)"] + $0 }
+                rows += try client.run(.listTokens, on: node.id).rows.filter { $0.count >= 3 }.map {
+                    ["\(node.id)"] + $0
+                }
             } catch {
                 if node.id == cluster.reportedBy { throw error }
                 terminal.warn("the tokens of node \(node.id) are unknown: \(error.message)")
@@ -43,10 +49,12 @@ package struct TokenClient {
         let rows = try allTokens()
         let tokens = rows.map { row in
             JSONValueTree.object([
-                ("node", JSONValueTree(inferredFrom: row[0])), ("id", .text(row[1])), ("state", .text(row[2])), ("expires", .text(row[3])),
+                ("node", JSONValueTree(inferredFrom: row[0])), ("id", .text(row[1])), ("state", .text(row[2])),
+                ("expires", .text(row[3])),
             ])
         }
-        terminal.result(StatusScreen.table(["NODE", "ID", "STATE", "EXPIRES"], rows), json: .object([("tokens", .list(tokens))]))
+        terminal.result(
+            StatusScreen.table(["NODE", "ID", "STATE", "EXPIRES"], rows), json: .object([("tokens", .list(tokens))]))
     }
 
     package func revoke(id: String) throws(CommandFailure) {
@@ -54,6 +62,8 @@ package struct TokenClient {
             throw CommandFailure("no reachable node has issued that token; ddbnode token list shows the IDs")
         }
         try client.run(.revokeToken(id: id), on: issuer)
-        terminal.result(["The token \(id) is revoked. Nodes that have joined with it stay."], json: .object([("revoked", .text(id))]))
+        terminal.result(
+            ["The token \(id) is revoked. Nodes that have joined with it stay."],
+            json: .object([("revoked", .text(id))]))
     }
 }

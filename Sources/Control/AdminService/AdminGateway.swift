@@ -11,7 +11,10 @@ package struct AdminSender: Sendable {
     package let number: UInt64
     package let auditName: String
 
-    package init(number: UInt64, auditName: String) { (self.number, self.auditName) = (number, auditName) }
+    package init(number: UInt64, auditName: String) {
+        self.number = number
+        self.auditName = auditName
+    }
 }
 
 /// Runs admin commands on the node's main event loop. The caller must have checked the client's privileges.
@@ -29,7 +32,11 @@ package struct AdminGateway {
     private let handler: any AdminHandler
     private let log: NodeLog
 
-    package init(_ node: NodeView, _ handler: any AdminHandler, log: NodeLog) { (self.node, self.handler, self.log) = (node, handler, log) }
+    package init(_ node: NodeView, _ handler: any AdminHandler, log: NodeLog) {
+        self.node = node
+        self.handler = handler
+        self.log = log
+    }
 
     /// - Parameter authorized: called after the privilege check has passed, before the command runs.
     package func perform(

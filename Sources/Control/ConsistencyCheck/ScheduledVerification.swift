@@ -19,7 +19,8 @@ import TableChecksums
     private var progressStoredAtMs: Int = 0
 
     package init(_ context: NodeContext, _ verifier: Verifier) {
-        (self.context, self.verifier) = (context, verifier)
+        self.context = context
+        self.verifier = verifier
         verifier.onBackgroundRunCancelled = { [unowned self] run in
             storeProgress(of: run)
             planner.ended(isFinished: false, nowMs: EventLoop.nowMs())
@@ -47,7 +48,8 @@ import TableChecksums
         guard let work = next.ticked(slaves: slaves, hasDifferences: !suspected.isEmpty, isDue: isDue, nowMs: nowMs) else { return planner = next }
         // Ending an interrupted run changes the planner, so the plan is adopted afterwards.
         verifier.endBackgroundWork()
-        (planner, progressStoredAtMs) = (next, nowMs)
+        planner = next
+        progressStoredAtMs = nowMs
         if work == .recheck { verifier.storeDifferences(suspected) }
         begin(work == .recheck ? .recheck(suspected.tables) : .scheduled(from: verifier.record.resumesAt))
     }

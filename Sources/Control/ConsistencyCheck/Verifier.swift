@@ -175,7 +175,8 @@ package import Telemetry
 
     package var metrics: VerificationMetrics {
         var metrics = VerificationMetrics()
-        (metrics.lastEndedAtMs, metrics.wasIncomplete) = (record.summary == nil ? 0 : record.sinceMs, !record.wasComplete)
+        metrics.lastEndedAtMs = record.summary == nil ? 0 : record.sinceMs
+        metrics.wasIncomplete = !record.wasComplete
         if let intervalMs = context.settings.verify.intervalMs, context.membership.configuration.dataVoters.count > 1 {
             metrics.isOverdue = record.isOverdue(intervalMs: intervalMs, nowMs: Int(WallClock.unixTimeMs()))
         }

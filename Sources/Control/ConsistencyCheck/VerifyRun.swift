@@ -114,7 +114,8 @@ import TableChecksums
             guard !queue.isEmpty || (scope.database == nil && scope.table == nil) else {
                 throw .failed("no node has the requested database or table")
             }
-            (totalTableCount, unfinishedTables) = (queue.count, Set(queue))
+            totalTableCount = queue.count
+            unfinishedTables = Set(queue)
             while !queue.isEmpty, completion != nil, !snapshots.slaveIDs.isEmpty {
                 try await snapshots.openSnapshots()
                 queue = try await compare(queue)

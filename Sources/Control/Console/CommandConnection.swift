@@ -8,7 +8,10 @@ package struct NodeAccess: Sendable {
     package var tls: ConsoleTLS?
     package var login: (user: String, password: String)?
 
-    package init(_ endpoint: NodeEndpoint, tls: ConsoleTLS? = nil) { (self.endpoint, self.tls) = (endpoint, tls) }
+    package init(_ endpoint: NodeEndpoint, tls: ConsoleTLS? = nil) {
+        self.endpoint = endpoint
+        self.tls = tls
+    }
 }
 
 /// A blocking connection on which a program sends dot commands and reads their replies.

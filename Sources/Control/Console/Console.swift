@@ -99,14 +99,18 @@ struct Console {
         }
         defer { close(descriptor) }
         let (outer, outerName, before) = (splitter, scriptName, failureCountBeforeSource)
-        (splitter, scriptName, failureCountBeforeSource) = (StatementSplitter(), path, failureCount)
+        splitter = StatementSplitter()
+        scriptName = path
+        failureCountBeforeSource = failureCount
         splitter.delimiter = outer.delimiter
         sourceDepth += 1
         runScript(from: LineInput(descriptor))
         sourceDepth -= 1
         if failureCount > failureCountBeforeSource, !options.continuesAfterError { printError("the rest of \(path) was not run") }
         let delimiter = splitter.delimiter
-        (splitter, scriptName, failureCountBeforeSource) = (outer, outerName, before)
+        splitter = outer
+        scriptName = outerName
+        failureCountBeforeSource = before
         splitter.delimiter = delimiter
     }
 
@@ -324,7 +328,8 @@ extension Console {
         switch session?.sendCommand(".auth \(user) \(password)") {
         case .ok?: return true
         case .some(let reply):
-            (session, shouldExit) = (nil, true)
+            session = nil
+            shouldExit = true
             failureCount += 1
             printError("\(options.endpoint) rejected the login of \(user): \(Self.errorMessage(of: reply) ?? "it gave no reason")")
         case nil: handleConnectionLoss("the node closed it")

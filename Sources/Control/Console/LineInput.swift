@@ -23,7 +23,10 @@ final class LineInput {
     func next() -> Line {
         while true {
             if let end = buffer[searchStartIndex...].firstIndex(of: 0x0A) {
-                defer { (lineStartIndex, searchStartIndex) = (end + 1, end + 1) }
+                defer {
+                    lineStartIndex = end + 1
+                    searchStartIndex = end + 1
+                }
                 return line(lineStartIndex..<end)
             }
             searchStartIndex = buffer.count
@@ -45,7 +48,8 @@ final class LineInput {
     /// Reads more input. Returns false at the end of input or on an error.
     private func fillBuffer() -> Bool {
         buffer.removeFirst(lineStartIndex)
-        (searchStartIndex, lineStartIndex) = (searchStartIndex - lineStartIndex, 0)
+        searchStartIndex = searchStartIndex - lineStartIndex
+        lineStartIndex = 0
         var chunk = [UInt8](repeating: 0, count: 64 << 10)
         while true {
             let count = chunk.withUnsafeMutableBytes { read(descriptor, $0.baseAddress, $0.count) }

@@ -78,7 +78,8 @@ struct StatementSplitter {
                 pieceLineNumber = lineNumber
                 scanOffset = scanLine(from: offset, &pieces)
             } else if hasInputEnded {
-                (hasInputEnded, lineNumber) = (false, 0)
+                hasInputEnded = false
+                lineNumber = 0
                 if let piece = completeStatement(vertical: false) { return piece }
             } else {
                 return nil

@@ -11,7 +11,9 @@ package struct HTTPAcceptor {
     let feed: LiveFeed
 
     package init(_ service: ClientService, _ observer: Monitor, _ feed: LiveFeed) {
-        (self.service, self.monitor, self.feed) = (service, observer, feed)
+        self.service = service
+        self.monitor = observer
+        self.feed = feed
     }
 
     /// Listens on this event loop until the process exits. While the loop is busy, new connections wait in the kernel's backlog.

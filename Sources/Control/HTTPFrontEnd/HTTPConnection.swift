@@ -21,7 +21,9 @@ final class HTTPConnection: ChannelHandler {
     private var isStreaming = false
 
     init(_ service: ClientService, _ channel: Channel, perform: @escaping (HTTPConnection, HTTPRequest) -> Void) {
-        (self.service, self.channel, peerHost) = (service, channel, PeerHost(of: channel.descriptor))
+        self.service = service
+        self.channel = channel
+        peerHost = PeerHost(of: channel.descriptor)
         self.requestHandler = perform
         channel.highWaterBytes = 64 << 10
     }

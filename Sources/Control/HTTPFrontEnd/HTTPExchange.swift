@@ -20,7 +20,9 @@ struct HTTPExchange {
     var service: ClientService { acceptor.service }
 
     init(_ door: HTTPAcceptor, _ connection: HTTPConnection, _ request: HTTPRequest) {
-        (self.acceptor, self.connection, self.request) = (door, connection, request)
+        self.acceptor = door
+        self.connection = connection
+        self.request = request
     }
 
     func routeRequest() {

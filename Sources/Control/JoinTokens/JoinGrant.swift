@@ -18,37 +18,57 @@ package struct JoinGrant: Equatable, Sendable {
     package let databaseOptions: [String: String]
 
     package init(
-        issuerProof: String, secret: [UInt8], master: NodeAddress, memberAddresses: [String], unixTimeMs: Int, protocols: ClosedRange<Int>,
+        issuerProof: String, secret: [UInt8], master: NodeAddress, memberAddresses: [String], unixTimeMs: Int,
+        protocols: ClosedRange<Int>,
         databaseVersion: String, settings: [String: String], databaseOptions: [String: String]
     ) {
-        (self.issuerProof, self.secret, self.master, self.memberAddresses) = (issuerProof, secret, master, memberAddresses)
-        (self.unixTimeMs, version, self.protocols, self.databaseVersion) = (unixTimeMs, DDBVersion.text, protocols, databaseVersion)
-        (self.settings, self.databaseOptions) = (settings, databaseOptions)
+        self.issuerProof = issuerProof
+        self.secret = secret
+        self.master = master
+        self.memberAddresses = memberAddresses
+        self.unixTimeMs = unixTimeMs
+        version = DDBVersion.text
+        self.protocols = protocols
+        self.databaseVersion = databaseVersion
+        self.settings = settings
+        self.databaseOptions = databaseOptions
     }
 
     package var table: AdminTable {
         let fixed: [[String?]] = [
-            ["proof", issuerProof], ["secret", Digests.hex(secret)], ["master", "\(master)"], ["members", memberAddresses.joined(separator: " ")],
+            ["proof", issuerProof], ["secret", Digests.hex(secret)], ["master", "\(master)"],
+            ["members", memberAddresses.joined(separator: " ")],
             ["time_ms", "\(unixTimeMs)"], ["version", version], ["protocol.oldest", "\(protocols.lowerBound)"],
             ["protocol.newest", "\(protocols.upperBound)"], ["database.version", databaseVersion],
         ]
-        return AdminTable(["name", "value"], fixed + settings.map { ["setting." + $0, $1] } + databaseOptions.map { ["option." + $0, $1] })
+        return AdminTable(
+            ["name", "value"],
+            fixed + settings.map { ["setting." + $0, $1] } + databaseOptions.map { ["option." + $0, $1] })
     }
 
     /// Returns nil if a required row is missing. Unknown rows are ignored.
     package init?(rows: [[String?]]) {
         let values = Dictionary(rows.filter { $0.count == 2 }.map { ($0[0] ?? "", $0[1] ?? "") }) { first, _ in first }
         func group(_ prefix: String) -> [String: String] {
-            Dictionary(values.filter { $0.key.hasPrefix(prefix) }.map { (String($0.key.dropFirst(prefix.count)), $0.value) }) { first, _ in first }
+            Dictionary(
+                values.filter { $0.key.hasPrefix(prefix) }.map { (String($0.key.dropFirst(prefix.count)), $0.value) }
+            ) { first, _ in first }
         }
         guard let proof = values["proof"], let digits = values["secret"].map(Array.init), digits.count % 2 == 0,
-            let master = values["master"].flatMap({ NodeAddress($0) }), let time = values["time_ms"].flatMap({ Int($0) }), time >= 0,
-            let oldest = values["protocol.oldest"].flatMap({ Int($0) }), let newest = values["protocol.newest"].flatMap({ Int($0) }), oldest <= newest
+            let master = values["master"].flatMap({ NodeAddress($0) }),
+            let time = values["time_ms"].flatMap({ Int($0) }), time >= 0,
+            let oldest = values["protocol.oldest"].flatMap({ Int($0) }),
+            let newest = values["protocol.newest"].flatMap({ Int($0) }), oldest <= newest
         else { return nil }
         secret = stride(from: 0, to: digits.count, by: 2).compactMap { UInt8(String(digits[$0...$0 + 1]), radix: 16) }
-        (issuerProof, self.master, unixTimeMs, protocols) = (proof, master, time, oldest...newest)
+        issuerProof = proof
+        self.master = master
+        unixTimeMs = time
+        protocols = oldest...newest
         memberAddresses = (values["members"] ?? "").split(separator: " ").map(String.init)
-        (version, databaseVersion) = (values["version"] ?? "-", values["database.version"] ?? "-")
-        (settings, databaseOptions) = (group("setting."), group("option."))
+        version = values["version"] ?? "-"
+        databaseVersion = values["database.version"] ?? "-"
+        settings = group("setting.")
+        databaseOptions = group("option.")
     }
 }

@@ -4,8 +4,8 @@ package import Digests
 
 /// A credential with which new nodes fetch the cluster's secret from the node that issued it.
 ///
-/// Both sides prove that they know the token's key, and never send it. The proofs cover the hash of the issuer's TLS certificate, so a man in
-/// the middle, who has to present another one, fails. Source: RFC 5929, tls-server-end-point.
+/// Both sides prove that they know the token's key, and never send it. The proofs cover the hash of the issuer's TLS
+/// certificate, so a man in the middle, who has to present another one, fails. Source: RFC 5929, tls-server-end-point.
 package struct JoinToken: Equatable, Sendable, CustomStringConvertible {
     package enum ParseError: Error, Equatable {
         case notAToken, damaged
@@ -22,7 +22,9 @@ package struct JoinToken: Equatable, Sendable, CustomStringConvertible {
     let key: String
 
     package init(clusterName: String, issuer: NodeAddress) throws(Digests.RandomSourceError) {
-        (self.clusterName, self.issuer, key) = (clusterName, issuer, try Digests.randomHex(16))
+        self.clusterName = clusterName
+        self.issuer = issuer
+        key = try Digests.randomHex(16)
     }
 
     /// The name by which the token is listed and revoked. It is not secret.
@@ -49,14 +51,19 @@ package struct JoinToken: Equatable, Sendable, CustomStringConvertible {
     // MARK: Proofs
 
     package func request(nonce: String, certificateHash: [UInt8]) -> TokenProof {
-        TokenProof(tokenID: id, nonce: nonce, proof: Self.proof(of: "joiner", key: key, nonce: nonce, certificateHash: certificateHash))
+        TokenProof(
+            tokenID: id, nonce: nonce,
+            proof: Self.proof(of: "joiner", key: key, nonce: nonce, certificateHash: certificateHash))
     }
 
     package func isIssuerProof(_ proof: String, nonce: String, certificateHash: [UInt8]) -> Bool {
-        Digests.constantTimeEquals(Array(proof.utf8), Array(Self.proof(of: "issuer", key: key, nonce: nonce, certificateHash: certificateHash).utf8))
+        Digests.constantTimeEquals(
+            Array(proof.utf8),
+            Array(Self.proof(of: "issuer", key: key, nonce: nonce, certificateHash: certificateHash).utf8))
     }
 
     static func proof(of side: String, key: String, nonce: String, certificateHash: [UInt8]) -> String {
-        Digests.hex(Digests.hmacSHA256(key: Array(key.utf8), Array("ddbnode join \(side) \(nonce) ".utf8) + certificateHash))
+        Digests.hex(
+            Digests.hmacSHA256(key: Array(key.utf8), Array("ddbnode join \(side) \(nonce) ".utf8) + certificateHash))
     }
 }

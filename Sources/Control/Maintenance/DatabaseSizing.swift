@@ -8,7 +8,8 @@ package struct DatabaseSizing: Equatable, Sendable {
     package let bufferPoolBytes: Int
     package let redoLogBytes: Int
 
-    /// The pool gets half of the memory. On a small machine it gets a quarter, because connections and the node need a fixed amount.
+    /// The pool gets half of the memory. On a small machine it gets a quarter, because connections and the node need a
+    /// fixed amount.
     package init(memoryBytes: Int, diskFreeBytes: Int = .max) {
         let (step, share) = (Self.defaultBufferPoolBytes, memoryBytes / (memoryBytes >= 3 * ByteSize.gibibyte ? 2 : 4))
         bufferPoolBytes = max(step, share / step * step)
@@ -17,6 +18,9 @@ package struct DatabaseSizing: Equatable, Sendable {
     }
 
     package var options: [String: String] {
-        ["innodb_buffer_pool_size": ByteSize.option(bufferPoolBytes), "innodb_log_file_size": ByteSize.option(redoLogBytes)]
+        [
+            "innodb_buffer_pool_size": ByteSize.option(bufferPoolBytes),
+            "innodb_log_file_size": ByteSize.option(redoLogBytes),
+        ]
     }
 }

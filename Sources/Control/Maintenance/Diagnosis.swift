@@ -11,16 +11,22 @@ package struct Diagnosis: Sendable {
         package let fix: String
 
         package var json: JSONValueTree {
-            .object([("check", .text(check)), ("nodes", .list(nodes.map { .number($0) })), ("message", .text(message)), ("fix", .text(fix))])
+            .object([
+                ("check", .text(check)), ("nodes", .list(nodes.map { .number($0) })), ("message", .text(message)),
+                ("fix", .text(fix)),
+            ])
         }
     }
 
-    private static let troubleshooting: String = "If this lasts, look up the symptom on the manual's Troubleshooting page."
+    private static let troubleshooting: String =
+        "If this lasts, look up the symptom on the manual's Troubleshooting page."
     private static let slowSyncMicroseconds: Int = 10_000
     private static let certificateDaysMin: Int = 30
     private static let clockSpreadMsMax: Int = 5000
     /// These variables may differ between machines, or depend on the node's role.
-    private static let perNodeVariables: Set<String> = ["version", "innodb_buffer_pool_size", "innodb_log_file_size", "event_scheduler"]
+    private static let perNodeVariables: Set<String> = [
+        "version", "innodb_buffer_pool_size", "innodb_log_file_size", "event_scheduler",
+    ]
 
     package private(set) var findings: [Finding] = []
 
@@ -28,14 +34,19 @@ package struct Diagnosis: Sendable {
     ///   - inspections: the facts of each node that answered.
     ///   - clockOffsetsMs: each node's clock minus a common reference.
     ///   - sharedKeys: the configuration keys that should be equal on all nodes.
-    package init(_ cluster: ClusterOverview, inspections: [Int: Inspection], clockOffsetsMs: [Int: Int], sharedKeys: [String]) {
+    package init(
+        _ cluster: ClusterOverview, inspections: [Int: Inspection], clockOffsetsMs: [Int: Int], sharedKeys: [String]
+    ) {
         checkHealth(cluster, inspected: Set(inspections.keys))
         let stores = inspections.filter { cluster.member($0.key)?.isWitness == false }
         let surveyed = stores.filter { $0.value[.keylessTableCount] != nil }
-        if let tables = cluster.master.flatMap({ surveyed[$0.id] }) ?? surveyed.min(by: { $0.key < $1.key })?.value { checkTables(tables) }
+        if let tables = cluster.master.flatMap({ surveyed[$0.id] }) ?? surveyed.min(by: { $0.key < $1.key })?.value {
+            checkTables(tables)
+        }
         checkDifferences(cluster, stores, sharedKeys: sharedKeys)
         for node in cluster.members { if let facts = inspections[node.id] { checkMachine(of: node, facts) } }
-        if let early = clockOffsetsMs.min(by: { $0.value < $1.value }), let late = clockOffsetsMs.max(by: { $0.value < $1.value }),
+        if let early = clockOffsetsMs.min(by: { $0.value < $1.value }),
+            let late = clockOffsetsMs.max(by: { $0.value < $1.value }),
             late.value - early.value > Self.clockSpreadMsMax
         {
             add(
@@ -52,8 +63,12 @@ package struct Diagnosis: Sendable {
     private mutating func checkHealth(_ cluster: ClusterOverview, inspected: Set<Int>) {
         for node in cluster.members {
             if let problem = node.problem {
-                let fix = node.state == nil ? "Start it, or run ddbnode remove \(node.id) if it is lost." : Self.troubleshooting
-                add("node", [node.id], "Node \(node.id) \(problem)." + (node.health.isEmpty ? "" : " " + node.health), fix)
+                let fix =
+                    node.state == nil
+                    ? "Start it, or run ddbnode remove \(node.id) if it is lost." : Self.troubleshooting
+                add(
+                    "node", [node.id], "Node \(node.id) \(problem)." + (node.health.isEmpty ? "" : " " + node.health),
+                    fix)
             } else if !inspected.contains(node.id) {
                 add(
                     "inspection", [node.id], "Node \(node.id) could not be inspected.",
@@ -64,7 +79,9 @@ package struct Diagnosis: Sendable {
         let isTooSmall = cluster.members.count(where: \.votes) < 3
         let fix =
             isTooSmall ? "Add nodes until three vote: ddbnode token create prints the command." : Self.troubleshooting
-        add("redundancy", [], cluster.verdict + (cluster.master.flatMap { isTooSmall ? nil : " " + $0.health } ?? ""), fix)
+        add(
+            "redundancy", [], cluster.verdict + (cluster.master.flatMap { isTooSmall ? nil : " " + $0.health } ?? ""),
+            fix)
     }
 
     private mutating func checkTables(_ facts: Inspection) {
@@ -72,7 +89,8 @@ package struct Diagnosis: Sendable {
             let split = problem.lastIndex(of: ";") ?? problem.endIndex
             let remedy = problem[split...].dropFirst(2)
             add(
-                "diverging-table", [], "The table \(name) can differ between nodes because of its column \(problem[..<split]).",
+                "diverging-table", [],
+                "The table \(name) can differ between nodes because of its column \(problem[..<split]).",
                 remedy.prefix(1).uppercased() + remedy.dropFirst() + ". Then run ddbnode verify.")
         }
         if let count = facts[.divergingTableCount], count > Inspection.tablesListedMax {
@@ -82,12 +100,14 @@ package struct Diagnosis: Sendable {
         }
         for (name, _) in facts.all(.keyless) {
             add(
-                "table-without-key", [], "The table \(name) has no primary key, so slaves scan it for each changed row.",
+                "table-without-key", [],
+                "The table \(name) has no primary key, so slaves scan it for each changed row.",
                 "ALTER TABLE \(name) ADD ddb_row_id BIGINT UNSIGNED INVISIBLE AUTO_INCREMENT PRIMARY KEY;")
         }
         for (name, engine) in facts.all(.nonTransactional) {
             add(
-                "non-transactional-table", [], "The table \(name) uses \(engine), so a crash or failover can leave it different between nodes.",
+                "non-transactional-table", [],
+                "The table \(name) uses \(engine), so a crash or failover can leave it different between nodes.",
                 "ALTER TABLE \(name) ENGINE=InnoDB;")
         }
         let unlisted = [Inspection.Number.keylessTableCount, .nonTransactionalTableCount].map {
@@ -95,29 +115,41 @@ package struct Diagnosis: Sendable {
         }
         guard unlisted != [0, 0] else { return }
         add(
-            "more-tables", [], "\(unlisted[0]) more tables have no primary key, and \(unlisted[1]) more are not transactional.",
+            "more-tables", [],
+            "\(unlisted[0]) more tables have no primary key, and \(unlisted[1]) more are not transactional.",
             "Fix the tables above, which are the largest, and run ddbnode doctor again.")
     }
 
-    private mutating func checkDifferences(_ cluster: ClusterOverview, _ stores: [Int: Inspection], sharedKeys: [String]) {
+    private mutating func checkDifferences(
+        _ cluster: ClusterOverview, _ stores: [Int: Inspection], sharedKeys: [String]
+    ) {
         let versions = Dictionary(uniqueKeysWithValues: cluster.members.map { ($0.id, $0) })
         let rolling = "then run ddbnode restart --rolling."
-        compare("version", "ddbnode", versions.mapValues(\.version).filter { $1 != "" }, "Install the same release on every machine, \(rolling)")
+        compare(
+            "version", "ddbnode", versions.mapValues(\.version).filter { $1 != "" },
+            "Install the same release on every machine, \(rolling)")
         let servers = versions.mapValues { String($0.databaseVersion.prefix { $0 != "-" }) }.filter { $1 != "" }
         compare("database-version", "MariaDB", servers, "Install the same MariaDB on every machine, \(rolling)")
         for key in sharedKeys {
-            compare("setting", key, stores.compactMapValues { $0[.setting, key] }, "Set \(key) to one value in every node.json, \(rolling)")
+            compare(
+                "setting", key, stores.compactMapValues { $0[.setting, key] },
+                "Set \(key) to one value in every node.json, \(rolling)")
         }
-        for name in Set(stores.values.flatMap { $0.all(.variable).map(\.name) }).subtracting(Self.perNodeVariables).sorted() {
+        for name in Set(stores.values.flatMap { $0.all(.variable).map(\.name) }).subtracting(Self.perNodeVariables)
+            .sorted()
+        {
             let fix =
-                name == "system_time_zone" ? "Give every machine the same time zone," : "Set \(name) to one value in every node's database.options,"
+                name == "system_time_zone"
+                ? "Give every machine the same time zone,"
+                : "Set \(name) to one value in every node's database.options,"
             compare("variable", name, stores.compactMapValues { $0[.variable, name] }, "\(fix) \(rolling)")
         }
     }
 
     private mutating func compare(_ check: String, _ subject: String, _ values: [Int: String], _ fix: String) {
         guard Set(values.values).count > 1 else { return }
-        let listed = values.sorted { $0.key < $1.key }.map { "node \($0) has \($1.isEmpty ? "an empty value" : $1)" }.joined(separator: ", ")
+        let listed = values.sorted { $0.key < $1.key }.map { "node \($0) has \($1.isEmpty ? "an empty value" : $1)" }
+            .joined(separator: ", ")
         add("differing-" + check, values.keys.sorted(), "The nodes differ in \(subject): \(listed).", fix)
     }
 
@@ -128,13 +160,15 @@ package struct Diagnosis: Sendable {
                 "inspection", [id], "The \(part) of node \(id) could not be inspected: \(reason).",
                 "See that node's log, and run ddbnode doctor again.")
         }
-        if let pool = facts[.variable, "innodb_buffer_pool_size"].flatMap({ Int($0) }), let memory = facts[.memoryBytes] {
+        if let pool = facts[.variable, "innodb_buffer_pool_size"].flatMap({ Int($0) }), let memory = facts[.memoryBytes]
+        {
             let (advised, tables) = (DatabaseSizing(memoryBytes: memory).bufferPoolBytes, facts[.tableBytes] ?? 0)
             if pool <= advised / 2, pool <= DatabaseSizing.defaultBufferPoolBytes || pool < tables {
                 add(
                     "buffer-pool", [id],
                     "Node \(id) has a buffer pool of \(ByteSize.text(pool)) for \(ByteSize.text(tables)) of tables, with \(ByteSize.text(memory)) of memory.",
-                    "Set \"innodb_buffer_pool_size\": \"\(ByteSize.option(advised))\" in its database.options, then run ddbnode restart \(id).")
+                    "Set \"innodb_buffer_pool_size\": \"\(ByteSize.option(advised))\" in its database.options, then run ddbnode restart \(id)."
+                )
             }
         }
         if let free = node.diskFreeBytes, facts[.isDiskLow] == 1 || free < facts[.fileBytes] ?? 0 {
@@ -150,7 +184,8 @@ package struct Diagnosis: Sendable {
         }
         if let days = facts[.certificateDaysLeft], days <= Self.certificateDaysMin {
             add(
-                "certificate", [id], "The TLS certificate of node \(id) \(days < 0 ? "has expired" : "expires in \(days) days").",
+                "certificate", [id],
+                "The TLS certificate of node \(id) \(days < 0 ? "has expired" : "expires in \(days) days").",
                 "Replace the files of tls.certificate and tls.key, then run systemctl reload ddbnode.")
         }
     }

@@ -1,7 +1,8 @@
 import ClusterModel
 package import Telemetry
 
-/// The steps that carry out an operator's request in the cluster's current state, and what the operator should know before they run.
+/// The steps that carry out an operator's request in the cluster's current state, and what the operator should know
+/// before they run.
 package struct OperationPlan: Equatable, Sendable {
     package enum Request: Equatable, Sendable {
         /// Without a target, the most advanced slave is chosen.
@@ -19,7 +20,8 @@ package struct OperationPlan: Equatable, Sendable {
 
         package var sentence: String {
             switch self {
-            case .switchover(let from, let to): "Make node \(to) the master instead of node \(from). Writes wait briefly, and none is lost."
+            case .switchover(let from, let to):
+                "Make node \(to) the master instead of node \(from). Writes wait briefly, and none is lost."
             case .promote(let id, let force): "Make node \(id) the master\(force ? " by force" : "")."
             case .remove(let id): "Remove node \(id) from the cluster permanently."
             case .rebuild(let id): "Replace the database of node \(id) with a snapshot of another node."
@@ -64,13 +66,19 @@ package struct OperationPlan: Equatable, Sendable {
         case .rebuild(let id): try planRebuild(of: cluster.reachable(id), cluster)
         case .restart(let id): try planRestart(of: cluster.reachable(id), cluster)
         case .rollingRestart: try planRollingRestart(cluster)
-        case .pause: (steps, warnings) = ([.pause], ["If the master fails, writes stop until you run ddbnode resume or ddbnode promote."])
+        case .pause:
+            steps = [.pause]
+            warnings = ["If the master fails, writes stop until you run ddbnode resume or ddbnode promote."]
         case .resume: steps = [.resume]
-        case .acknowledge: (steps, warnings) = ([.acknowledge], ["This restores nothing. The writes stay in cut-off in each node's data directory."])
+        case .acknowledge:
+            steps = [.acknowledge]
+            warnings = ["This restores nothing. The writes stay in cut-off in each node's data directory."]
         }
     }
 
-    private mutating func planPromotion(of node: ClusterOverview.Member, force: Bool, _ cluster: ClusterOverview) throws(Refusal) {
+    private mutating func planPromotion(of node: ClusterOverview.Member, force: Bool, _ cluster: ClusterOverview)
+        throws(Refusal)
+    {
         guard !node.isWitness else { throw Refusal(reason: "node \(node.id) is a witness, which cannot be master") }
         if let master = cluster.master {
             let advice = master.id == node.id ? "" : "; use ddbnode switchover --to \(node.id), which loses nothing"
@@ -87,31 +95,45 @@ package struct OperationPlan: Equatable, Sendable {
     private mutating func planRemoval(of node: ClusterOverview.Member, _ cluster: ClusterOverview) throws(Refusal) {
         _ = try cluster.requiredMaster()
         steps = (node.isMaster ? [try cluster.switchover(to: nil)] : []) + [.remove(node.id)]
-        if node.state != nil { warnings.append("Node \(node.id) at \(node.address) still runs. It will refuse all statements; stop it afterwards.") }
+        if node.state != nil {
+            warnings.append(
+                "Node \(node.id) at \(node.address) still runs. It will refuse all statements; stop it afterwards.")
+        }
         if node.votes, cluster.members.count(where: \.votes) <= 3 {
-            warnings.append("Fewer than three voters remain, so there is no automatic failover until another node joins.")
+            warnings.append(
+                "Fewer than three voters remain, so there is no automatic failover until another node joins.")
         }
     }
 
     private mutating func planRebuild(of node: ClusterOverview.Member, _ cluster: ClusterOverview) throws(Refusal) {
         guard !node.isWitness else { throw Refusal(reason: "node \(node.id) is a witness, which has no database") }
         guard try cluster.requiredMaster().id != node.id else {
-            throw Refusal(reason: "node \(node.id) is the master, from which the others are rebuilt; name a slave, or run ddbnode switchover first")
+            throw Refusal(
+                reason:
+                    "node \(node.id) is the master, from which the others are rebuilt; name a slave, or run ddbnode switchover first"
+            )
         }
         steps = [.rebuild(node.id)]
-        warnings = ["Node \(node.id) serves no clients meanwhile, and needs disk space for a second copy of the data."] + cluster.quorumWarnings(node)
+        warnings =
+            ["Node \(node.id) serves no clients meanwhile, and needs disk space for a second copy of the data."]
+            + cluster.quorumWarnings(node)
     }
 
     private mutating func planRestart(of node: ClusterOverview.Member, _ cluster: ClusterOverview) throws(Refusal) {
         let handover = node.isMaster ? try? cluster.switchover(to: nil) : nil
         steps = [handover, .restart(node.id)].compactMap(\.self)
-        warnings = node.isMaster && handover == nil ? ["No slave can take over, so writes stop during the restart."] : cluster.quorumWarnings(node)
+        warnings =
+            node.isMaster && handover == nil
+            ? ["No slave can take over, so writes stop during the restart."] : cluster.quorumWarnings(node)
     }
 
     private mutating func planRollingRestart(_ cluster: ClusterOverview) throws(Refusal) {
         let master = try cluster.requiredMaster()
         if let failed = cluster.members.first(where: { !$0.isWorking }) {
-            throw Refusal(reason: "node \(failed.id) \(failed.problem ?? "is not working"); repair or remove it before a rolling restart")
+            throw Refusal(
+                reason:
+                    "node \(failed.id) \(failed.problem ?? "is not working"); repair or remove it before a rolling restart"
+            )
         }
         try planRestart(of: master, cluster)
         steps = cluster.members.filter { !$0.isMaster }.map { .restart($0.id) } + steps
@@ -123,19 +145,26 @@ extension ClusterOverview {
 
     fileprivate func existing(_ id: Int) throws(Refusal) -> Member {
         guard let node = member(id) else {
-            throw Refusal(reason: "the cluster has no node \(id); its nodes are \(members.map { "\($0.id)" }.joined(separator: ", "))")
+            throw Refusal(
+                reason:
+                    "the cluster has no node \(id); its nodes are \(members.map { "\($0.id)" }.joined(separator: ", "))"
+            )
         }
         return node
     }
 
     fileprivate func reachable(_ id: Int) throws(Refusal) -> Member {
         let node = try existing(id)
-        guard node.state != nil else { throw Refusal(reason: "node \(id) at \(node.address) does not answer; start it, or remove it") }
+        guard node.state != nil else {
+            throw Refusal(reason: "node \(id) at \(node.address) does not answer; start it, or remove it")
+        }
         return node
     }
 
     fileprivate func requiredMaster() throws(Refusal) -> Member {
-        guard let master else { throw Refusal(reason: "the cluster has no master now; see ddbnode status and ddbnode promote") }
+        guard let master else {
+            throw Refusal(reason: "the cluster has no master now; see ddbnode status and ddbnode promote")
+        }
         return master
     }
 
@@ -145,7 +174,9 @@ extension ClusterOverview {
         guard let target else {
             guard
                 let best = candidates.max(by: {
-                    ($0.problem == nil ? 1 : 0, $0.applied ?? .start) < ($1.problem == nil ? 1 : 0, $1.applied ?? .start)
+                    ($0.problem == nil ? 1 : 0, $0.applied ?? .start) < (
+                        $1.problem == nil ? 1 : 0, $1.applied ?? .start
+                    )
                 })
             else { throw Refusal(reason: "no slave can become master now; see ddbnode status") }
             return .switchover(from: master.id, to: best.id)
@@ -153,14 +184,19 @@ extension ClusterOverview {
         let node = try reachable(target)
         guard !node.isMaster else { throw Refusal(reason: "node \(target) is master already") }
         guard candidates.contains(node) else {
-            throw Refusal(reason: "node \(target) cannot become master: it \(node.isWitness ? "is a witness" : node.problem ?? "does not vote yet")")
+            throw Refusal(
+                reason:
+                    "node \(target) cannot become master: it \(node.isWitness ? "is a witness" : node.problem ?? "does not vote yet")"
+            )
         }
         return .switchover(from: master.id, to: target)
     }
 
     fileprivate func quorumWarnings(_ node: Member) -> [String] {
         let voters = members.filter(\.votes)
-        guard node.isWorking, voters.count >= 3, 2 * voters.count(where: { $0.id != node.id && $0.isWorking }) <= voters.count else { return [] }
+        guard node.isWorking, voters.count >= 3,
+            2 * voters.count(where: { $0.id != node.id && $0.isWorking }) <= voters.count
+        else { return [] }
         return ["The other working nodes are not a majority, so writes may stop until node \(node.id) is back."]
     }
 }

@@ -10,14 +10,20 @@ package enum StatusScreen {
                 node.state?.description ?? "unreachable",
                 node.lagMs.map { $0 < 1000 ? "\($0) ms" : "\($0 / 1000) s" }, node.clientCount.map(String.init),
                 node.diskFreeBytes.map(ByteSize.text),
-                node.version.split(separator: " ").first.map(String.init), node.databaseVersion.split(separator: "-").first.map(String.init),
+                node.version.split(separator: " ").first.map(String.init),
+                node.databaseVersion.split(separator: "-").first.map(String.init),
             ]
         }
         let header = ["NODE", "ADDRESS", "ROLE", "STATE", "LAG", "CLIENTS", "DISK FREE", "VERSION", "MARIADB"]
         var notes = cluster.members.flatMap { node in
-            [node.problem.map { "Node \(node.id) \($0). " + node.health }, node.progress.isEmpty ? nil : "Node \(node.id): \(node.progress)"]
+            [
+                node.problem.map { "Node \(node.id) \($0). " + node.health },
+                node.progress.isEmpty ? nil : "Node \(node.id): \(node.progress)",
+            ]
         }.compactMap(\.self)
-        if notes.isEmpty, cluster.level != .well, let master = cluster.master { notes = ["Node \(master.id): \(master.health)"] }
+        if notes.isEmpty, cluster.level != .well, let master = cluster.master {
+            notes = ["Node \(master.id): \(master.health)"]
+        }
         return ["Cluster \(cluster.name) is \(cluster.healthName). \(cluster.verdict)", ""] + table(header, rows)
             + (notes.isEmpty ? [] : [""] + notes)
     }
@@ -26,7 +32,9 @@ package enum StatusScreen {
     package static func table(_ header: [String], _ rows: [[String?]]) -> [String] {
         let all = [header] + rows.filter { $0.count >= header.count }.map { $0.prefix(header.count).map { $0 ?? "-" } }
         let widths = header.indices.map { column in all.map { $0[column].count }.max() ?? 0 }
-        return all.map { row in zip(row.dropLast(), widths).map { $0 + String(repeating: " ", count: $1 + 2 - $0.count) }.joined() + (row.last ?? "")
+        return all.map { row in
+            zip(row.dropLast(), widths).map { $0 + String(repeating: " ", count: $1 + 2 - $0.count) }.joined()
+                + (row.last ?? "")
         }
     }
 }

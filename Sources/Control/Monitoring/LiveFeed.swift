@@ -46,7 +46,11 @@ import Telemetry
         guard dashboardMailboxes.count < Self.dashboardsMax else { return false }
         dashboardMailboxes.append(watcher)
         // Resend all data for the new dashboard. Dashboards that are already open ignore the duplicates.
-        for source in polledNodes.values { (source.lastEventID, source.lastSampleMs, source.needsStatistics) = (nil, 0, true) }
+        for source in polledNodes.values {
+            source.lastEventID = nil
+            source.lastSampleMs = 0
+            source.needsStatistics = true
+        }
         if tickCount == nil { pollAllNodes() }
         return true
     }
@@ -55,7 +59,11 @@ import Telemetry
         dashboardMailboxes.removeAll { !$0.isOpen }
         let ids = dashboardMailboxes.isEmpty ? [] : monitor.otherMembers.map(\.id) + [context.id]
         for id in polledNodes.keys where !ids.contains(id) { polledNodes.removeValue(forKey: id)?.peerClient?.close() }
-        guard !dashboardMailboxes.isEmpty else { return (tickCount, lastSentHealth) = (nil, []) }
+        guard !dashboardMailboxes.isEmpty else {
+            tickCount = nil
+            lastSentHealth = []
+            return
+        }
         tickCount = ((tickCount ?? 0) + 1) % Self.ticksPerStatisticsFetch
         for id in ids where polledNodes[id] == nil { polledNodes[id] = PolledNode() }
         for (id, source) in polledNodes {
@@ -79,7 +87,9 @@ import Telemetry
     private func poll(_ id: NodeID, _ source: PolledNode) {
         source.isPollInFlight = true
         sendRequest(id, source, .report, milliseconds: source.report == nil ? Monitor.reportTimeoutMs : Self.pollTimeoutMs) { [self] rows in
-            (source.isPollInFlight, source.hasBeenPolled, source.report) = (false, true, rows.flatMap { NodeReport(rows: $0) })
+            source.isPollInFlight = false
+            source.hasBeenPolled = true
+            source.report = rows.flatMap { NodeReport(rows: $0) }
             if id != context.id { sendClusterSummary(onlyNews: true) }
             // If the poll failed, close the connection. The next poll reconnects, to the node's new address if it has changed.
             guard let report = source.report else { return source.peerClient.take()?.close() ?? () }
@@ -91,7 +101,8 @@ import Telemetry
     private func fetchEvents(_ id: NodeID, _ source: PolledNode, upTo last: String) {
         sendRequest(id, source, .events) { [self] rows in
             guard let rows else { return }
-            (source.eventRows, source.lastEventID) = (rows, last)
+            source.eventRows = rows
+            source.lastEventID = last
             let all: Monitor.RowsByNode = polledNodes.map { ($0, $1.eventRows) }
             broadcastEvent("history") { Monitor.historyJSON(all) }
         }

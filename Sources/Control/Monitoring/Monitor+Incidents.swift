@@ -50,7 +50,9 @@ extension Monitor {
 
     private func recordReachabilityChanges() {
         guard !context.isStopping, let present = monitoredNode.redundancy?.reachableNodes.map(\.id) else {
-            return (unreachableSinceMs, reachableMembers) = ([:], [])
+            unreachableSinceMs = [:]
+            reachableMembers = []
+            return
         }
         for id in otherMembers.map(\.id) {
             if present.contains(id) {

@@ -47,7 +47,8 @@ package import Telemetry
     package private(set) lazy var digestsFetcher = makeTableFetcher(.digests(most: MonitoringRequest.digestsMax), DigestTable.columnNames)
 
     package init(_ context: NodeContext, for host: any MonitoredNode) {
-        (self.context, eventCommand) = (context, EventCommand(context))
+        self.context = context
+        eventCommand = EventCommand(context)
         self.monitoredNode = host
     }
 
@@ -78,21 +79,22 @@ package import Telemetry
     private func collectMetrics() -> NodeMetrics {
         let (settings, pool) = (context.settings, monitoredNode.clients.sharedState.poolUsage)
         var metrics = NodeMetrics()
-        (metrics.clusterName, metrics.nodeReport, metrics.nodeCounters, metrics.startedAtUnixMs) = (
-            settings.cluster.name, monitoredNode.report, context.counters, startedAtUnixMs
-        )
+        metrics.clusterName = settings.cluster.name
+        metrics.nodeReport = monitoredNode.report
+        metrics.nodeCounters = context.counters
+        metrics.startedAtUnixMs = startedAtUnixMs
         metrics.loopCounters = monitoredNode.clients.meters.map { ($0.name, $0.meter.counters) }
         if let present = monitoredNode.redundancy?.reachableNodes.map(\.id) {
             metrics.memberReachability = otherMembers.map { ("\($0.id)", present.contains($0.id)) }
         }
-        (metrics.appliedSequence, metrics.hasDataDifferences, metrics.databaseCrashCount) = (
-            Int(clamping: context.appliedPosition.value.sequence), monitoredNode.hasDataDifferences, context.database.server?.crashCount ?? 0
-        )
-        (metrics.clientsMax, metrics.poolUsage) = (
-            settings.limits.connectionsMax, (pool.inUse, pool.idle, pool.waiting, settings.pool.connectionsMax)
-        )
+        metrics.appliedSequence = Int(clamping: context.appliedPosition.value.sequence)
+        metrics.hasDataDifferences = monitoredNode.hasDataDifferences
+        metrics.databaseCrashCount = context.database.server?.crashCount ?? 0
+        metrics.clientsMax = settings.limits.connectionsMax
+        metrics.poolUsage = (pool.inUse, pool.idle, pool.waiting, settings.pool.connectionsMax)
         metrics.backupTimes = monitoredNode.backupTimes
-        (metrics.verification, metrics.hasCutOffWrites) = (monitoredNode.verificationMetrics, CutOffAlarm(context).isRaised)
+        metrics.verification = monitoredNode.verificationMetrics
+        metrics.hasCutOffWrites = CutOffAlarm(context).isRaised
         metrics.diskUsage = context.probe.diskSpace.map {
             (Int(clamping: $0.freeBytes), Int(clamping: $0.sizeBytes), $0.isLow(freeBytesMin: settings.limits.diskFreeBytesMin))
         }

@@ -13,7 +13,8 @@ package import EventLoop
 
     /// - Parameter restMs: the minimum time between the end of one computation and the start of the next.
     package init(_ loop: EventLoop, restMs: Int, _ find: @escaping @LoopActor (@escaping Done) -> Void) {
-        (self.loop, self.cooldownMs) = (loop, restMs)
+        self.loop = loop
+        self.cooldownMs = restMs
         self.computeValue = find
     }
 
@@ -33,7 +34,8 @@ package import EventLoop
         let askers = waitingCallbacks
         waitingCallbacks = []
         computeValue { [self] value in
-            (isBusy, earliestStartMs) = (false, EventLoop.nowMs() + cooldownMs)
+            isBusy = false
+            earliestStartMs = EventLoop.nowMs() + cooldownMs
             for done in askers { done(value) }
             scheduleComputation()
         }

@@ -19,29 +19,40 @@ package struct ClusterJoiner {
     private let installation: Installation
     private let token: JoinToken
 
-    package init(_ installation: Installation, token: JoinToken) { (self.installation, self.token) = (installation, token) }
+    package init(_ installation: Installation, token: JoinToken) {
+        self.installation = installation
+        self.token = token
+    }
 
     package func run(_ terminal: Terminal) throws(CommandFailure) {
         let serverVersion = try installation.check(terminal)
         guard !installation.address.isLoopback || token.issuer.isLoopback else {
-            throw CommandFailure("the other nodes cannot reach \(installation.address); give this machine's network address with --listen", .usage)
+            throw CommandFailure(
+                "the other nodes cannot reach \(installation.address); give this machine's network address with --listen",
+                .usage)
         }
         let grant = try redeem(terminal)
-        if let refusal = Self.refusal(of: grant, serverVersion: serverVersion, unixTimeMs: Int(WallClock.unixTimeMs())) {
+        if let refusal = Self.refusal(of: grant, serverVersion: serverVersion, unixTimeMs: Int(WallClock.unixTimeMs()))
+        {
             throw CommandFailure(refusal)
         }
         var leading = ConfigurationText()
         leading.set("role", (installation.isWitness ? NodeKind.witness : .slave).rawValue)
         leading.set("master", grant.master == installation.address ? token.issuer : grant.master)
-        var configuration = installation.configuration(leading, cluster: token.clusterName, options: grant.databaseOptions)
-        for (key, json) in grant.settings.sorted(by: { $0.key < $1.key }) where !installation.isWitness || key != "authentication" {
+        var configuration = installation.configuration(
+            leading, cluster: token.clusterName, options: grant.databaseOptions)
+        for (key, json) in grant.settings.sorted(by: { $0.key < $1.key })
+        where !installation.isWitness || key != "authentication" {
             configuration.set(key, json: json)
         }
         try installation.write(configuration, secret: grant.secret)
         let cluster = try installation.start(terminal)
-        let outcome = cluster.map { ["This machine is node \($0.reportedBy) of the cluster \($0.name).", ""] + StatusScreen.lines($0) }
+        let outcome = cluster.map {
+            ["This machine is node \($0.reportedBy) of the cluster \($0.name).", ""] + StatusScreen.lines($0)
+        }
         let fields: [(String, JSONValueTree)] = [
-            ("cluster", .text(token.clusterName)), ("started", .boolean(cluster != nil)), ("node", .number(cluster?.reportedBy)),
+            ("cluster", .text(token.clusterName)), ("started", .boolean(cluster != nil)),
+            ("node", .number(cluster?.reportedBy)),
         ]
         terminal.result(
             ["The configuration is in \(installation.configPath), and the data in \(installation.dataPath).", ""]
@@ -50,19 +61,25 @@ package struct ClusterJoiner {
     }
 
     private func redeem(_ terminal: Terminal) throws(CommandFailure) -> JoinGrant {
-        guard let nonce = try? Digests.randomHex(16) else { throw CommandFailure("the system's random source is not readable") }
+        guard let nonce = try? Digests.randomHex(16) else {
+            throw CommandFailure("the system's random source is not readable")
+        }
         let deadline = ContinuousClock.now + .seconds(Self.startingSecondsMax)
         while true {
             do throws(CommandConnection.Failure) {
                 let connection = try CommandConnection.open(NodeAccess(.address(token.issuer), tls: ConsoleTLS()))
                 let hash = connection.peerCertificateHash ?? []
                 let rows = try connection.request(token.request(nonce: nonce, certificateHash: hash).line).rows
-                guard let grant = JoinGrant(rows: rows), token.isIssuerProof(grant.issuerProof, nonce: nonce, certificateHash: hash) else {
+                guard let grant = JoinGrant(rows: rows),
+                    token.isIssuerProof(grant.issuerProof, nonce: nonce, certificateHash: hash)
+                else {
                     throw .refused(.auth, message: "it cannot prove that it issued this token, so it is not trusted")
                 }
                 return grant
             } catch {
-                guard case .refused(.notReady, let reason) = error, ContinuousClock.now < deadline else { throw failure(error) }
+                guard case .refused(.notReady, let reason) = error, ContinuousClock.now < deadline else {
+                    throw failure(error)
+                }
                 terminal.progress(reason)
                 SystemThread.pause(milliseconds: 1000)
             }
@@ -75,7 +92,8 @@ package struct ClusterJoiner {
             CommandFailure(
                 "the node \(token.issuer), which issued the token, is unreachable: \(reason); check that it runs and that no firewall blocks its port, "
                     + "or create a token on another node")
-        case .refused(.unknownCommand, _): CommandFailure("incompatible version: the release on \(token.issuer) takes no tokens; upgrade it")
+        case .refused(.unknownCommand, _):
+            CommandFailure("incompatible version: the release on \(token.issuer) takes no tokens; upgrade it")
         case .refused(_, let message): CommandFailure("\(token.issuer) refused to admit this node: \(message)")
         }
     }
@@ -84,17 +102,23 @@ package struct ClusterJoiner {
     ///
     /// - Parameter serverVersion: nil for a witness.
     static func refusal(of grant: JoinGrant, serverVersion: String?, unixTimeMs: Int) -> String? {
-        guard grant.protocols.overlaps(Int(ProtocolVersion.oldestSupported.number)...Int(ProtocolVersion.newestSupported.number)) else {
-            return "incompatible version: the cluster runs ddbnode \(grant.version), and this is \(DDBVersion.text); install the cluster's release"
+        guard
+            grant.protocols.overlaps(
+                Int(ProtocolVersion.oldestSupported.number)...Int(ProtocolVersion.newestSupported.number))
+        else {
+            return
+                "incompatible version: the cluster runs ddbnode \(grant.version), and this is \(DDBVersion.text); install the cluster's release"
         }
         func series(_ version: String) -> String { version.split(separator: ".").prefix(2).joined(separator: ".") }
         if let own = serverVersion.map(series), own != series(grant.databaseVersion) {
-            return "incompatible version: the cluster runs MariaDB \(series(grant.databaseVersion)), and this machine has \(own); "
+            return
+                "incompatible version: the cluster runs MariaDB \(series(grant.databaseVersion)), and this machine has \(own); "
                 + "a new node needs the cluster's series in order to take a snapshot"
         }
         let offsetSeconds = (unixTimeMs - grant.unixTimeMs) / 1000
         guard abs(offsetSeconds) > clockOffsetSecondsMax else { return nil }
-        return "this machine's clock is \(abs(offsetSeconds)) s \(offsetSeconds > 0 ? "ahead of" : "behind") the cluster's; "
+        return
+            "this machine's clock is \(abs(offsetSeconds)) s \(offsetSeconds > 0 ? "ahead of" : "behind") the cluster's; "
             + "synchronize both with NTP (timedatectl set-ntp true), and join again"
     }
 }

@@ -20,14 +20,20 @@ package final class DemoCluster {
 
     /// - Parameter directory: keeps the data. If it is nil, a temporary directory is used and deleted.
     package init(firstPort: UInt16, directory: String?, _ terminal: Terminal) {
-        (self.firstPort, keptDirectory, self.terminal) = (firstPort, directory, terminal)
+        self.firstPort = firstPort
+        keptDirectory = directory
+        self.terminal = terminal
     }
 
-    private func address(_ id: Int, offset: UInt16 = 0) -> NodeAddress { NodeAddress(host: "127.0.0.1", port: firstPort + UInt16(id - 1) + offset) }
+    private func address(_ id: Int, offset: UInt16 = 0) -> NodeAddress {
+        NodeAddress(host: "127.0.0.1", port: firstPort + UInt16(id - 1) + offset)
+    }
     private func logPath(_ id: Int) -> String { "\(directory)/node\(id).log" }
 
     package func run() throws(CommandFailure) {
-        for wanted in (1...3).flatMap({ id in [0, MySQLSettings.portOffset, HTTPSettings.portOffset].map { address(id, offset: $0) } }) {
+        for wanted in (1...3).flatMap({ id in
+            [0, MySQLSettings.portOffset, HTTPSettings.portOffset].map { address(id, offset: $0) }
+        }) {
             if let error = LocalNetwork.bindError(wanted) {
                 throw CommandFailure("cannot listen on \(wanted): \(error.reason); choose other ports with --port")
             }
@@ -45,8 +51,10 @@ package final class DemoCluster {
         while !isInterrupted() {
             for (id, node) in nodes where node.hasEnded {
                 terminal.say(
-                    "Node \(id) ended with exit code \(node.reap().shellCode). It starts again in \(Self.restartDelay.components.seconds) s.")
-                (nodes[id], endedAt[id]) = (nil, .now)
+                    "Node \(id) ended with exit code \(node.reap().shellCode). It starts again in \(Self.restartDelay.components.seconds) s."
+                )
+                nodes[id] = nil
+                endedAt[id] = .now
             }
             for (id, time) in endedAt where time.duration(to: .now) >= Self.restartDelay {
                 endedAt[id] = nil
@@ -91,11 +99,16 @@ package final class DemoCluster {
 
     /// Returns false if the user interrupts the wait.
     private func waitUntilHealthy() throws(CommandFailure) -> Bool {
-        let (client, deadline) = (ClusterClient(NodeAccess(.address(address(1)))), ContinuousClock.now + Self.startTimeout)
-        while case let working = (try? client.overview())?.members.count(where: { $0.isWorking && $0.votes }) ?? 0, working < 3 {
+        let (client, deadline) = (
+            ClusterClient(NodeAccess(.address(address(1)))), ContinuousClock.now + Self.startTimeout
+        )
+        while case let working = (try? client.overview())?.members.count(where: { $0.isWorking && $0.votes }) ?? 0,
+            working < 3
+        {
             terminal.progress("\(working) of 3 nodes are ready")
             if isInterrupted() { return false }
-            guard let failed = nodes.first(where: \.value.hasEnded)?.key ?? (ContinuousClock.now > deadline ? 1 : nil) else { continue }
+            guard let failed = nodes.first(where: \.value.hasEnded)?.key ?? (ContinuousClock.now > deadline ? 1 : nil)
+            else { continue }
             let lines: String = FileIO.lastLines(of: logPath(failed), count: 5).joined(separator: "\n")
             throw CommandFailure("the cluster did not start. The log of node \(failed) ends with:\n" + lines)
         }
@@ -106,9 +119,12 @@ package final class DemoCluster {
         let sql = (1...3).map { "\(address($0, offset: MySQLSettings.portOffset).port)" }
         let processes = (1...3).map { "node \($0) is \(nodes[$0]?.pid ?? 0)" }.joined(separator: ", ")
         terminal.say([
-            "The cluster is ready. Its nodes accept SQL on ports \(sql.joined(separator: ", ")), without a password. In another terminal, try:", "",
-            "  mariadb -h 127.0.0.1 -P \(sql[0])", "  ddbnode status \(address(2))", "  ddbnode switchover \(address(2))",
-            "  kill -9 <process>    (\(processes))", "", "The dashboard is at http://\(address(2, offset: HTTPSettings.portOffset))/.",
+            "The cluster is ready. Its nodes accept SQL on ports \(sql.joined(separator: ", ")), without a password. In another terminal, try:",
+            "",
+            "  mariadb -h 127.0.0.1 -P \(sql[0])", "  ddbnode status \(address(2))",
+            "  ddbnode switchover \(address(2))",
+            "  kill -9 <process>    (\(processes))", "",
+            "The dashboard is at http://\(address(2, offset: HTTPSettings.portOffset))/.",
             "Press Ctrl-C to stop the cluster\(keptDirectory == nil ? " and delete its data" : "").",
         ])
     }

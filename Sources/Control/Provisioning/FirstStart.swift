@@ -7,14 +7,18 @@ package import NodeConfig
 import NodeLogging
 import SystemIO
 
-/// The work that a new cluster's first master does once: it creates the initial accounts, then runs the scripts in `database.initScripts`.
+/// The work that a new cluster's first master does once: it creates the initial accounts, then runs the scripts in
+/// `database.initScripts`.
 ///
-/// The work is recorded in the data directory before the node starts. After a failure or a crash, the next start resumes at the unfinished script.
+/// The work is recorded in the data directory before the node starts. After a failure or a crash, the next start
+/// resumes at the unfinished script.
 package struct FirstStart: Sendable {
     private static let progressFileName: String = "first-start.done"
-    private static let decompressors: [String: String] = [".sql": "cat", ".sql.gz": "gzip -dc", ".sql.xz": "xz -dc", ".sql.zst": "zstd -dc"]
-    /// The first arguments are the program, the data directory, the default database and the script. Shell scripts may call `docker_process_sql`,
-    /// as in the official image.
+    private static let decompressors: [String: String] = [
+        ".sql": "cat", ".sql.gz": "gzip -dc", ".sql.xz": "xz -dc", ".sql.zst": "zstd -dc",
+    ]
+    /// The first arguments are the program, the data directory, the default database and the script. Shell scripts may
+    /// call `docker_process_sql`, as in the official image.
     private static let shellPrelude: String = """
         set -eo pipefail; ddbnode_program=$0 ddbnode_data=$1 ddbnode_database=$2 ddbnode_script=$3; set --
         docker_process_sql() { "$ddbnode_program" console "$ddbnode_data/" ${ddbnode_database:+"--database=$ddbnode_database"} "$@"; }
@@ -35,18 +39,25 @@ package struct FirstStart: Sendable {
         guard settings.role == .master, settings.database.mode == .private,
             let data = settings.dataDirectory ?? settings.listenAddress.map({ "./ddbnode-data/node-\($0.port)" })
         else { return nil }
-        let (state, isPending) = (try? NodeDirectory.readStoredState(in: data)?.0, FileIO.exists(data + "/" + StartFiles.firstStart))
+        let (state, isPending) = (
+            try? NodeDirectory.readStoredState(in: data)?.0, FileIO.exists(data + "/" + StartFiles.firstStart)
+        )
         let isNew = state.map { $0.id == nil } ?? !FileIO.exists(data + "/mariadb")
         guard isPending || isNew else { return nil }
         let accounts: InitialAccounts
         do throws(EnvironmentVariables.Failure) { accounts = try InitialAccounts(environment) } catch {
             throw CommandFailure(error.description, .usage)
         }
-        (self.data, scriptsDirectory, database, socket) = (data, settings.database.initScriptsPath, accounts.database, settings.mysql.socketPath)
+        self.data = data
+        scriptsDirectory = settings.database.initScriptsPath
+        database = accounts.database
+        socket = settings.mysql.socketPath
         log = NodeLog(level: .notice, json: settings.log.format == .json)
         guard !isPending else { return }
         guard !accounts.statements.isEmpty || FileIO.exists(scriptsDirectory) else { return nil }
-        do throws(SystemError) { try Self.record(accounts, in: data) } catch { throw CommandFailure("the data directory can't be used: \(error)") }
+        do throws(SystemError) { try Self.record(accounts, in: data) } catch {
+            throw CommandFailure("the data directory can't be used: \(error)")
+        }
         if let password = accounts.generatedRootPassword { log.notice("GENERATED ROOT PASSWORD: \(password)") }
         if settings.authentication == .none, !accounts.statements.isEmpty {
             log.warning("authentication is \"none\", so clients need no password; set DDBNODE_AUTHENTICATION=accounts")
@@ -62,14 +73,19 @@ package struct FirstStart: Sendable {
     package func run() -> String? {
         do throws(SystemError) {
             var finished = try TextFile.read(progressPath)?.split(separator: "\0").map(String.init) ?? []
-            let names = FileIO.exists(scriptsDirectory) ? try FileIO.entryNames(in: scriptsDirectory).filter { !$0.hasPrefix(".") }.sorted() : []
+            let names =
+                FileIO.exists(scriptsDirectory)
+                ? try FileIO.entryNames(in: scriptsDirectory).filter { !$0.hasPrefix(".") }.sorted() : []
             for path in [statementsPath] + names.map({ scriptsDirectory + "/" + $0 }) where !finished.contains(path) {
                 guard let command = Self.command(for: path) else {
-                    log.warning("ignoring a file that is not a .sh, .sql, .sql.gz, .sql.xz or .sql.zst script", ["file": path])
+                    log.warning(
+                        "ignoring a file that is not a .sh, .sql, .sql.gz, .sql.xz or .sql.zst script", ["file": path])
                     continue
                 }
                 log.notice("running a first-start script", ["file": path])
-                let arguments = [ProcessEnvironment.programPath, data, path == statementsPath ? "" : database ?? "", path]
+                let arguments = [
+                    ProcessEnvironment.programPath, data, path == statementsPath ? "" : database ?? "", path,
+                ]
                 var script: ProcessCommand = ProcessCommand("bash", ["-c", Self.shellPrelude + command] + arguments)
                 script.environment["PATH"] = ProgramPath.directories.joined(separator: ":")
                 if let socket { script.environment["MYSQL_UNIX_PORT"] = socket }
@@ -92,6 +108,8 @@ package struct FirstStart: Sendable {
 
     private static func command(for path: String) -> String? {
         if path.hasSuffix(".sh") { return (access(path, X_OK) == 0 ? "" : ". ") + "\"$ddbnode_script\"" }
-        return decompressors.first { path.hasSuffix($0.key) }.map { "\($0.value) <\"$ddbnode_script\" | docker_process_sql >/dev/null" }
+        return decompressors.first { path.hasSuffix($0.key) }.map {
+            "\($0.value) <\"$ddbnode_script\" | docker_process_sql >/dev/null"
+        }
     }
 }

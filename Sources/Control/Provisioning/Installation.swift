@@ -10,7 +10,8 @@ import NodeConfig
 import SystemIO
 import Telemetry
 
-/// The part that `ddbnode init` and `ddbnode join` share: it checks this machine, writes a node's files and starts its service.
+/// The part that `ddbnode init` and `ddbnode join` share: it checks this machine, writes a node's files and starts its
+/// service.
 package struct Installation {
     package static let defaultConfigPath: String = "/etc/ddbnode/node.json"
     package static let defaultDataPath: String = "/var/lib/ddbnode"
@@ -26,7 +27,9 @@ package struct Installation {
     private let bindHost: String
 
     package init(address: NodeAddress, configPath: String, dataPath: String) {
-        (self.address, self.configPath, self.dataPath) = (address, Self.absolute(configPath), Self.absolute(dataPath))
+        self.address = address
+        self.configPath = Self.absolute(configPath)
+        self.dataPath = Self.absolute(dataPath)
         bindHost = LocalNetwork.bindHost(for: address)
     }
 
@@ -67,26 +70,36 @@ package struct Installation {
         let kept = ["lost+found", StartFiles.firstStart, IssuedTokens.fileName]
         guard ((try? FileIO.entryNames(in: dataPath)) ?? []).allSatisfy(kept.contains) else {
             throw CommandFailure(
-                "the data directory \(dataPath) is not empty, and nothing was changed; stop its node and empty it, or give another with --data")
+                "the data directory \(dataPath) is not empty, and nothing was changed; stop its node and empty it, or give another with --data"
+            )
         }
         guard replacesFiles || !FileIO.exists(configPath) else {
-            throw CommandFailure("\(configPath) exists already, and nothing was changed; replace it with --force, or give another with --config")
+            throw CommandFailure(
+                "\(configPath) exists already, and nothing was changed; replace it with --force, or give another with --config"
+            )
         }
         try checkPorts()
-        if startsService, SystemService.isAvailable, let path = [configPath, dataPath].first(where: { !SystemService.canUse($0) }) {
+        if startsService, SystemService.isAvailable,
+            let path = [configPath, dataPath].first(where: { !SystemService.canUse($0) })
+        {
             throw CommandFailure(
-                "the service's sandbox cannot use \(path); choose a plain path under /etc, /srv or /var/lib, or give --no-start", .usage)
+                "the service's sandbox cannot use \(path); choose a plain path under /etc, /srv or /var/lib, or give --no-start",
+                .usage)
         }
         guard !isWitness else { return nil }
         let programs: MariaDBPrograms = MariaDBPrograms(server: nil)
         guard let version = programs.serverVersion() else {
-            throw CommandFailure("mariadbd is missing or does not run; install it: apt-get install mariadb-server-core mariadb-client mariadb-backup")
+            throw CommandFailure(
+                "mariadbd is missing or does not run; install it: apt-get install mariadb-server-core mariadb-client mariadb-backup"
+            )
         }
         if (try? programs.backup()) == nil {
             terminal.warn("snapshots need mariadb-backup: apt-get install mariadb-backup")
         }
         if SystemService.isDatabaseConfined {
-            terminal.warn("AppArmor confines mariadbd, and must allow it to use \(dataPath); see the section AppArmor on the manual's Install page")
+            terminal.warn(
+                "AppArmor confines mariadbd, and must allow it to use \(dataPath); see the section AppArmor on the manual's Install page"
+            )
         }
         return version
     }
@@ -114,7 +127,9 @@ package struct Installation {
     /// Returns the settings that depend on this machine.
     ///
     /// - Parameter options: the cluster's `database.options`, whose sizes are replaced.
-    func configuration(_ leading: ConfigurationText, cluster: String, options: [String: String] = [:]) -> ConfigurationText {
+    func configuration(_ leading: ConfigurationText, cluster: String, options: [String: String] = [:])
+        -> ConfigurationText
+    {
         var text = leading
         if bindHost != address.host { text.set("advertise", address) }
         for (key, _, address) in listeners { text.set(key, address) }
@@ -133,7 +148,8 @@ package struct Installation {
     /// Writes the configuration last, so that the command can be repeated after a failure.
     ///
     /// - Parameter seed: writes the initial files of the data directory.
-    func write(_ configuration: ConfigurationText, secret: [UInt8], seed: () throws -> Void = {}) throws(CommandFailure) {
+    func write(_ configuration: ConfigurationText, secret: [UInt8], seed: () throws -> Void = {}) throws(CommandFailure)
+    {
         let owner = SystemService.owner
         do {
             try FileIO.createDirectories(TextFile.parentDirectory(of: configPath), mode: 0o755)
@@ -142,9 +158,12 @@ package struct Installation {
             seeded.forEach(FileIO.removeIfPresent)
             try seed()
             // The reader of a secret file drops one line ending.
-            try replace(companionPath("secret"), with: secret + Array((secret.last == 0x0D ? "\r\n" : "\n").utf8), mode: 0o600)
+            try replace(
+                companionPath("secret"), with: secret + Array((secret.last == 0x0D ? "\r\n" : "\n").utf8), mode: 0o600)
             let bytes = Array(configuration.text.utf8)
-            _ = try NodeSettings.load(bytes: bytes, source: configPath, isOpenToOthers: false, flags: CommandLineFlags()).get()
+            _ = try NodeSettings.load(
+                bytes: bytes, source: configPath, isOpenToOthers: false, flags: CommandLineFlags()
+            ).get()
             for path in [dataPath, companionPath("secret")] + seeded.filter(FileIO.exists) {
                 if let owner, chown(path, owner.user, owner.group) != 0 { throw SystemError("chown \(path)") }
             }
@@ -159,14 +178,17 @@ package struct Installation {
         } catch let problems as ConfigProblems {
             throw CommandFailure("the configuration would be invalid:\n\(problems)", .usage)
         } catch {
-            throw CommandFailure("the node's files can't be written: \((error as? IssuedTokens.Failure)?.reason ?? "\(error)")")
+            throw CommandFailure(
+                "the node's files can't be written: \((error as? IssuedTokens.Failure)?.reason ?? "\(error)")")
         }
     }
 
     /// Writes a file durably. An earlier file with other content is kept with the suffix `.old`.
     func replace(_ path: String, with bytes: [UInt8], mode: mode_t) throws(SystemError) {
         if let old = try FileIO.readAll(path, bytesMax: TextFile.bytesMax) {
-            guard (old == bytes ? unlink(path) : rename(path, path + ".old")) == 0 else { throw SystemError("rename \(path)") }
+            guard (old == bytes ? unlink(path) : rename(path, path + ".old")) == 0 else {
+                throw SystemError("rename \(path)")
+            }
         }
         let descriptor = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0o600)
         guard descriptor >= 0 else { throw SystemError("open \(path)") }
@@ -183,7 +205,8 @@ package struct Installation {
 
     // MARK: Starting
 
-    /// Starts the service and waits until the node works as a voting member. Returns nil if it was not to be started, or systemd cannot run it.
+    /// Starts the service and waits until the node works as a voting member. Returns nil if it was not to be started,
+    /// or systemd cannot run it.
     func start(_ terminal: Terminal) throws(CommandFailure) -> ClusterOverview? {
         guard startsService, SystemService.isAvailable else { return nil }
         try SystemService.start()
@@ -193,9 +216,14 @@ package struct Installation {
             try client.wait(for: "the node", seconds: 120, terminal) { () throws(CommandFailure) in
                 guard SystemService.isRunning else { throw CommandFailure("the service has stopped") }
                 cluster = try? client.overview()
-                guard let cluster, let own = cluster.member(cluster.reportedBy), own.address != "-" else { return "the node is starting" }
-                if own.state == .takingSnapshot, total == nil { total = .some(client.snapshotBytes(of: cluster.master?.id)) }
-                return client.obstacle(of: own.id, in: cluster, snapshotBytes: total ?? nil) ?? (own.votes ? nil : "node \(own.id) does not vote yet")
+                guard let cluster, let own = cluster.member(cluster.reportedBy), own.address != "-" else {
+                    return "the node is starting"
+                }
+                if own.state == .takingSnapshot, total == nil {
+                    total = .some(client.snapshotBytes(of: cluster.master?.id))
+                }
+                return client.obstacle(of: own.id, in: cluster, snapshotBytes: total ?? nil)
+                    ?? (own.votes ? nil : "node \(own.id) does not vote yet")
             }
         } catch {
             throw SystemService.failure(error.message)
@@ -206,11 +234,19 @@ package struct Installation {
     var startInstructions: [String] {
         let asUser = SystemService.owner == nil ? "" : "runuser -u \(SystemService.userName) -- "
         let isService = SystemService.isAvailable && [configPath, dataPath].allSatisfy(SystemService.canUse)
-        let reason = startsService ? "systemd does not run the service ddbnode here, so start the node yourself:" : "Start the node with:"
-        return [reason, "", "  " + (isService ? "systemctl enable --now ddbnode" : "\(asUser)ddbnode --config \(configPath)")]
+        let reason =
+            startsService
+            ? "systemd does not run the service ddbnode here, so start the node yourself:" : "Start the node with:"
+        return [
+            reason, "",
+            "  " + (isService ? "systemctl enable --now ddbnode" : "\(asUser)ddbnode --config \(configPath)"),
+        ]
     }
 
     var json: [(String, JSONValueTree)] {
-        [("config", .text(configPath)), ("data", .text(dataPath)), ("address", .text("\(address)")), ("mysql", .text(sqlAddress?.description))]
+        [
+            ("config", .text(configPath)), ("data", .text(dataPath)), ("address", .text("\(address)")),
+            ("mysql", .text(sqlAddress?.description)),
+        ]
     }
 }

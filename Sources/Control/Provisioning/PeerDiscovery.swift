@@ -10,7 +10,8 @@ import Synchronization
 import SystemIO
 import TLS
 
-/// Drives `PeerBootstrap` before the node starts: it asks the peers for their `.status`, and answers theirs on the node's port.
+/// Drives `PeerBootstrap` before the node starts: it asks the peers for their `.status`, and answers theirs on the
+/// node's port.
 struct PeerDiscovery {
     private static let roundPauseMs: Int = 300
     private static let statusField: String = "bootstrap"
@@ -22,13 +23,17 @@ struct PeerDiscovery {
 
     private var sortedPeers: [String] { settings.peers.map(\.description).sorted() }
     /// Peers that disagree about the list could each find a founder, so they do not count each other's answers.
-    private var listDigest: String { Digests.hex(Array(Digests.sha256(Array(sortedPeers.joined(separator: " ").utf8)).prefix(8))) }
+    private var listDigest: String {
+        Digests.hex(Array(Digests.sha256(Array(sortedPeers.joined(separator: " ").utf8)).prefix(8)))
+    }
 
-    /// Blocks until a cluster exists or this node must found it. Returns the peer to join through, or nil for the founder.
+    /// Blocks until a cluster exists or this node must found it. Returns the peer to join through, or nil for the
+    /// founder.
     func run() throws(SystemError) -> NodeAddress? {
         let reply =
             "ROWS name\tvalue\ncluster\t\(settings.cluster.name)\n\(Self.statusField)\t\(listDigest) \(UInt64.random(in: 0 ... .max))\n\\. rows=2\n"
-        let responder = try StatusResponder(at: listen, secret: settings.cluster.secret?.bytes, reply: Array(reply.utf8))
+        let responder = try StatusResponder(
+            at: listen, secret: settings.cluster.secret?.bytes, reply: Array(reply.utf8))
         defer { responder.stop() }
         let others = settings.peers.filter { $0 != own }
         var (machine, reported) = (PeerBootstrap(isFounder: sortedPeers.first == own.description), "")
@@ -40,7 +45,10 @@ struct PeerDiscovery {
             case .wait: break
             }
             let state = zip(others, answers).map { "\($0): \($1.detail)" }.joined(separator: "; ")
-            if state != reported { log.notice("waiting for a member of the cluster, or for all peers in order to bootstrap it", ["peers": state]) }
+            if state != reported {
+                log.notice(
+                    "waiting for a member of the cluster, or for all peers in order to bootstrap it", ["peers": state])
+            }
             reported = state
             SystemThread.pause(milliseconds: Self.roundPauseMs)
         }
@@ -52,7 +60,8 @@ struct PeerDiscovery {
         tls.clusterSecret = settings.cluster.secret?.bytes
         let status: CommandConnection.Reply
         do throws(CommandConnection.Failure) {
-            status = try CommandConnection.open(NodeAccess(.address(peer), tls: tls.clusterSecret == nil ? nil : tls)).request(".status")
+            status = try CommandConnection.open(NodeAccess(.address(peer), tls: tls.clusterSecret == nil ? nil : tls))
+                .request(".status")
         } catch {
             return (.undecided, error.reason)
         }
@@ -79,7 +88,9 @@ private final class StatusResponder: Sendable {
     private let hasStopped: Atomic<Bool> = Atomic(false)
 
     init(at address: NodeAddress, secret: [UInt8]?, reply: [UInt8]) throws(SystemError) {
-        (listener, self.secret, self.reply) = (try Listener.BoundSocket(host: address.host, port: address.port).descriptor, secret, reply)
+        listener = try Listener.BoundSocket(host: address.host, port: address.port).descriptor
+        self.secret = secret
+        self.reply = reply
         if let code = SystemThread.spawn({ self.acceptUntilStopped() }) { throw SystemError("pthread_create", code) }
     }
 
@@ -106,7 +117,9 @@ private final class StatusResponder: Sendable {
     }
 
     private func serve(_ client: Int32) throws {
-        let tls = try secret.map { BlockingTransport(try TLSContext.forIncoming(nil, [ClusterKey(secret: $0)]).makeTransport()) }
+        let tls = try secret.map {
+            BlockingTransport(try TLSContext.forIncoming(nil, [ClusterKey(secret: $0)]).makeTransport())
+        }
         var (buffer, line): ([UInt8], [UInt8]) = (Array(repeating: 0, count: 4096), [])
         let deadline = ContinuousClock.now + .milliseconds(Self.connectionMs)
         while ContinuousClock.now < deadline, line.count < buffer.count {
@@ -118,7 +131,8 @@ private final class StatusResponder: Sendable {
             line += opened?.plaintext ?? Array(buffer[..<count])
             guard line.last == 0x0A else { continue }
             let isPing = line.elementsEqual(".ping\n".utf8)
-            let refusal = Array("ERR NOT-READY HY000 this node waits for its peers; its log names the missing ones\n".utf8)
+            let refusal = Array(
+                "ERR NOT-READY HY000 this node waits for its peers; its log names the missing ones\n".utf8)
             let answer = isPing ? Array("OK pong\n".utf8) : line.elementsEqual(".status\n".utf8) ? reply : refusal
             try FileIO.write(try tls?.encrypt(answer) ?? answer, to: client)
             guard isPing else { return }

@@ -19,7 +19,9 @@ package enum SystemService {
     /// False if the node has ended, or ends repeatedly.
     static var isRunning: Bool { systemctl("is-active").code == 0 }
 
-    private static func systemctl(_ words: String...) -> ProcessCommand.Output { ProcessCommand("systemctl", words + ["ddbnode.service"]).run() }
+    private static func systemctl(_ words: String...) -> ProcessCommand.Output {
+        ProcessCommand("systemctl", words + ["ddbnode.service"]).run()
+    }
 
     /// Whether the unit's sandbox can reach the path, and its syntax can express it.
     static func canUse(_ path: String) -> Bool {
@@ -50,7 +52,8 @@ package enum SystemService {
 
     static func failure(_ what: String) -> CommandFailure {
         let log = ProcessCommand("journalctl", ["--unit=ddbnode", "--lines=8", "--output=cat", "--no-pager"]).run().text
-        return CommandFailure("\(what)\n\(log)\nThe files are written. Correct the cause, then run systemctl restart ddbnode.")
+        return CommandFailure(
+            "\(what)\n\(log)\nThe files are written. Correct the cause, then run systemctl restart ddbnode.")
     }
 
     /// Whether AppArmor confines mariadbd to the paths of the distribution's own service.

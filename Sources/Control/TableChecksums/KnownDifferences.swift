@@ -6,7 +6,10 @@ package struct KnownDifferences: Hashable, Sendable {
         package let node: NodeID
         package let name: TableName
 
-        package init(_ node: NodeID, _ name: TableName) { (self.node, self.name) = (node, name) }
+        package init(_ node: NodeID, _ name: TableName) {
+            self.node = node
+            self.name = name
+        }
 
         package static func < (a: Difference, b: Difference) -> Bool { (a.node, a.name) < (b.node, b.name) }
     }

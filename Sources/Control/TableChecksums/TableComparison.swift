@@ -135,7 +135,10 @@ package struct TableComparison: Sendable {
             return
         }
         var (fullest, rows) = (referenceNode, wanted.rowCount)
-        for node in differing where sums[node]?.rowCount ?? 0 > rows { (fullest, rows) = (node, sums[node]?.rowCount ?? 0) }
+        for node in differing where sums[node]?.rowCount ?? 0 > rows {
+            fullest = node
+            rows = sums[node]?.rowCount ?? 0
+        }
         pendingSteps.append(.narrow(DifferingRange(range: range, nodes: differing, rows: rows, nodeWithMostRows: fullest)))
     }
 

@@ -27,7 +27,10 @@ package struct VerifyPlanner: Sendable {
     ///   - slaves: For each slave that is replicating, the number of snapshots that it has taken.
     ///   - isDue: Whether the schedule calls for a verification. Nil if there is no schedule.
     package mutating func ticked(slaves: [NodeID: Int], hasDifferences: Bool, isDue: Bool?, nowMs: Int) -> Work? {
-        if !hasDifferences { (confirmedWith, recheckAtMs) = (slaves, nowMs + Self.recheckIntervalMs) }
+        if !hasDifferences {
+            confirmedWith = slaves
+            recheckAtMs = nowMs + Self.recheckIntervalMs
+        }
         // A slave that has left counts as new when it returns.
         confirmedWith = confirmedWith?.filter { slaves[$0.key] != nil }
         guard !slaves.isEmpty, nowMs >= notBeforeMs else { return nil }
@@ -44,7 +47,10 @@ package struct VerifyPlanner: Sendable {
     package mutating func ended(isFinished: Bool, nowMs: Int) {
         guard let (work, slaves, sinceMs) = running.take() else { return }
         guard isFinished else { return notBeforeMs = nowMs + Self.retryMs }
-        if work == .recheck { (confirmedWith, recheckAtMs) = (slaves, nowMs + max(Self.recheckIntervalMs, 10 * (nowMs - sinceMs))) }
+        if work == .recheck {
+            confirmedWith = slaves
+            recheckAtMs = nowMs + max(Self.recheckIntervalMs, 10 * (nowMs - sinceMs))
+        }
     }
 
     /// Returns the rest that keeps the share of working time at `loadPercent`.

@@ -28,11 +28,17 @@ package struct VerifyRecord: Equatable, Sendable {
 
     package func isOverdue(intervalMs: Int, nowMs: Int) -> Bool { sinceMs > 0 && nowMs > dueAtMs(intervalMs: intervalMs) + intervalMs }
 
-    package mutating func progressed(to table: TableName, hasGaps: Bool) { (resumesAt, self.hasGaps) = (table, self.hasGaps || hasGaps) }
+    package mutating func progressed(to table: TableName, hasGaps: Bool) {
+        resumesAt = table
+        self.hasGaps = self.hasGaps || hasGaps
+    }
 
     package mutating func ended(summary: String, isComplete: Bool, nowMs: Int) {
-        (sinceMs, self.summary, wasComplete) = (nowMs, String(summary.prefix(Self.summaryCharactersMax)), isComplete)
-        (resumesAt, hasGaps) = (nil, false)
+        sinceMs = nowMs
+        self.summary = String(summary.prefix(Self.summaryCharactersMax))
+        wasComplete = isComplete
+        resumesAt = nil
+        hasGaps = false
     }
 
     /// The fields, separated by NUL, which no name can contain.
@@ -45,7 +51,10 @@ package struct VerifyRecord: Equatable, Sendable {
     package init?(text: String) {
         let fields: [String] = text.split(separator: "\0", omittingEmptySubsequences: false).map(String.init)
         guard fields.count >= 6, let since = Int(fields[0]), (0..<1 << 52).contains(since) else { return nil }
-        (sinceMs, summary, wasComplete, hasGaps) = (since, fields[1].isEmpty ? nil : fields[1], !fields[2].isEmpty, !fields[5].isEmpty)
+        sinceMs = since
+        summary = fields[1].isEmpty ? nil : fields[1]
+        wasComplete = !fields[2].isEmpty
+        hasGaps = !fields[5].isEmpty
         resumesAt = fields[3].isEmpty ? nil : TableName(database: fields[3], table: fields[4].isEmpty ? nil : fields[4])
     }
 }

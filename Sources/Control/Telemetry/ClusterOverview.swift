@@ -15,7 +15,10 @@ package struct ClusterOverview: Equatable, Sendable {
         /// These are empty if they are unknown.
         package var version: String = "", databaseVersion: String = "", mysqlAddress: String = "", health: String = "", progress: String = ""
 
-        package init(id: Int, address: String) { (self.id, self.address) = (id, address) }
+        package init(id: Int, address: String) {
+            self.id = id
+            self.address = address
+        }
 
         package var role: String { isWitness ? "witness" : state == nil ? "unknown" : isMaster ? "master" : "slave" }
 
@@ -37,12 +40,22 @@ package struct ClusterOverview: Equatable, Sendable {
             func number(_ name: String) -> Int? { values[name].flatMap { Int($0) } }
             self.init(id: id, address: values["address"] ?? "-")
             state = values["state"].flatMap { $0 == "unreachable" ? nil : MemberState(name: $0) }
-            (isMaster, isWitness) = (values["role"] == "master", values["role"] == "witness")
-            (votes, isServing, problem) = (values["votes"] == "true", values["serving"] == "true", values["problem"])
-            (applied, lagMs, clientCount) = (values["applied"].flatMap { GTID($0) }.map { Position($0) }, number("lag_ms"), number("clients"))
-            (diskFreeBytes, diskSizeBytes, startedAtUnixMs) = (number("disk_free_bytes"), number("disk_size_bytes"), number("started_at_ms"))
-            (version, databaseVersion, mysqlAddress) = (values["version"] ?? "", values["database_version"] ?? "", values["mysql"] ?? "")
-            (health, progress) = (values["health"] ?? "", values["progress"] ?? "")
+            isMaster = values["role"] == "master"
+            isWitness = values["role"] == "witness"
+            votes = values["votes"] == "true"
+            isServing = values["serving"] == "true"
+            problem = values["problem"]
+            applied = values["applied"].flatMap { GTID($0) }.map { Position($0) }
+            lagMs = number("lag_ms")
+            clientCount = number("clients")
+            diskFreeBytes = number("disk_free_bytes")
+            diskSizeBytes = number("disk_size_bytes")
+            startedAtUnixMs = number("started_at_ms")
+            version = values["version"] ?? ""
+            databaseVersion = values["database_version"] ?? ""
+            mysqlAddress = values["mysql"] ?? ""
+            health = values["health"] ?? ""
+            progress = values["progress"] ?? ""
         }
     }
 
@@ -55,7 +68,11 @@ package struct ClusterOverview: Equatable, Sendable {
     package var failuresTolerated: Int?
     package var isFailoverPaused: Bool = false
 
-    package init(name: String, reportedBy: Int, members: [Member]) { (self.name, self.reportedBy, self.members) = (name, reportedBy, members) }
+    package init(name: String, reportedBy: Int, members: [Member]) {
+        self.name = name
+        self.reportedBy = reportedBy
+        self.members = members
+    }
 
     package var master: Member? { members.first(where: \.isMaster) }
     package func member(_ id: Int) -> Member? { members.first { $0.id == id } }
@@ -82,7 +99,9 @@ package struct ClusterOverview: Equatable, Sendable {
         for row in rows where row.count == 3 { values[row[0].flatMap { Int($0) }, default: [:]][row[1] ?? ""] = row[2] }
         guard let own = values[nil], let name = own["cluster"], let id = own["reported_by"].flatMap({ Int($0) }) else { return nil }
         self.init(name: name, reportedBy: id, members: values.keys.compactMap(\.self).sorted().map { Member(id: $0, values[$0] ?? [:]) })
-        (level, verdict) = (Self.healthNames.first { $0.value == own["health"] }?.key ?? .critical, own["verdict"] ?? "")
-        (failuresTolerated, isFailoverPaused) = (own["failures_tolerated"].flatMap { Int($0) }, own["failover_paused"] == "true")
+        level = Self.healthNames.first { $0.value == own["health"] }?.key ?? .critical
+        verdict = own["verdict"] ?? ""
+        failuresTolerated = own["failures_tolerated"].flatMap { Int($0) }
+        isFailoverPaused = own["failover_paused"] == "true"
     }
 }

@@ -16,7 +16,10 @@ package struct ClusterSummary: Sendable {
 
     /// - Parameter others: the reports of the other nodes that responded.
     package init(name: String, _ configuration: Configuration, own: NodeReport, others: [NodeReport]) {
-        (self.clusterName, self.configuration, self.localReport, reports) = (name, configuration, own, [own] + others)
+        self.clusterName = name
+        self.configuration = configuration
+        self.localReport = own
+        reports = [own] + others
     }
 
     /// The master's report. A deposed master may still claim the role, so the claim with the highest epoch is used.
@@ -73,18 +76,30 @@ package struct ClusterSummary: Sendable {
         let members = memberIDs.map { id in
             let member = configuration.members.first { $0.id.rawValue == id }
             var node = ClusterOverview.Member(id: id, address: member?.address.description ?? "-")
-            (node.votes, node.problem, node.isWitness) = (member.map { $0.kind != .learner } ?? false, problem(of: id), member?.kind == .witness)
+            node.votes = member.map { $0.kind != .learner } ?? false
+            node.problem = problem(of: id)
+            node.isWitness = member?.kind == .witness
             guard let report = report(id) else { return node }
-            (node.state, node.isMaster, node.isServing) = (report.state, id == masterReport?.id, report.isServing)
-            (node.applied, node.lagMs, node.clientCount) = (Position(list: report.appliedPosition), report.lagMs, report.clientCount)
-            (node.version, node.databaseVersion, node.mysqlAddress) = (report.version, report.databaseVersion, report.mysqlAddress)
-            (node.diskFreeBytes, node.diskSizeBytes, node.startedAtUnixMs) = (report.diskFreeBytes, report.diskSizeBytes, report.startedAtUnixMs)
-            (node.health, node.progress) = (report.healthText, report.progressText)
+            node.state = report.state
+            node.isMaster = id == masterReport?.id
+            node.isServing = report.isServing
+            node.applied = Position(list: report.appliedPosition)
+            node.lagMs = report.lagMs
+            node.clientCount = report.clientCount
+            node.version = report.version
+            node.databaseVersion = report.databaseVersion
+            node.mysqlAddress = report.mysqlAddress
+            node.diskFreeBytes = report.diskFreeBytes
+            node.diskSizeBytes = report.diskSizeBytes
+            node.startedAtUnixMs = report.startedAtUnixMs
+            node.health = report.healthText
+            node.progress = report.progressText
             return node
         }
         var overview = ClusterOverview(name: clusterName, reportedBy: localReport.id, members: members)
         (overview.level, overview.verdict) = healthVerdict
-        (overview.failuresTolerated, overview.isFailoverPaused) = (masterReport?.failuresTolerated, reports.contains(where: \.isFailoverPaused))
+        overview.failuresTolerated = masterReport?.failuresTolerated
+        overview.isFailoverPaused = reports.contains(where: \.isFailoverPaused)
 
         return overview
     }

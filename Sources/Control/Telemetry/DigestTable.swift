@@ -47,7 +47,9 @@ package struct DigestTable: Sendable {
     }
 
     private mutating func evictCheaperHalf() {
-        (entries, indexByText, indexByShape) = (topByTotalTime(Self.digestsMax / 2), [:], [:])
+        entries = topByTotalTime(Self.digestsMax / 2)
+        indexByText = [:]
+        indexByShape = [:]
         for (place, entry) in entries.enumerated() { indexByText[entry.text] = place }
     }
 

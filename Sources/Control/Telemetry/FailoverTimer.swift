@@ -21,7 +21,8 @@ package struct FailoverTimer: Sendable {
     package mutating func recordContact(_ master: NodeID, nowMs: Int) {
         // Forget a handover only if the master has changed or the timeout has passed, because the old master keeps sending for a moment.
         if let told = handover?.toldMs, master != lastMasterContact?.master || nowMs - told > masterTimeoutMs { handover = nil }
-        (lastMasterContact, masterLoss) = ((master, nowMs), nil)
+        lastMasterContact = (master, nowMs)
+        masterLoss = nil
     }
 
     /// Records that the link to the master was closed.
@@ -34,7 +35,9 @@ package struct FailoverTimer: Sendable {
 
     /// Records that this node stepped down as master.
     package mutating func recordStepDown(_ own: NodeID, nowMs: Int) {
-        (lastMasterContact, masterLoss, handover) = ((own, nowMs), (nowMs, "had stepped down"), nil)
+        lastMasterContact = (own, nowMs)
+        masterLoss = (nowMs, "had stepped down")
+        handover = nil
     }
 
     /// - Parameters:

@@ -18,7 +18,9 @@ package struct Incident: Hashable, Sendable {
     package init(time: String, node: String, what: String, details: [String: String]) {
         var details = details
         self.node = details.removeValue(forKey: Self.originNodeKey) ?? node
-        (self.time, self.eventName, self.details) = (time, what, details)
+        self.time = time
+        self.eventName = what
+        self.details = details
     }
 
     /// A one-sentence description.

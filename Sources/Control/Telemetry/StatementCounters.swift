@@ -47,6 +47,8 @@ package struct StatementCounters: Sendable {
 
     package mutating func add(_ other: StatementCounters) {
         durations.add(other.durations)
-        (errorCount, rowCount, forwardedCount) = (errorCount + other.errorCount, rowCount &+ other.rowCount, forwardedCount + other.forwardedCount)
+        errorCount = errorCount + other.errorCount
+        rowCount = rowCount &+ other.rowCount
+        forwardedCount = forwardedCount + other.forwardedCount
     }
 }

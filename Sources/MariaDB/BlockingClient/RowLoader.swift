@@ -2,7 +2,8 @@ import ClusterModel
 import Dispatch
 import Synchronization
 
-/// Streams tables from the source, and inserts their rows through several connections. It holds one statement for each connection in memory.
+/// Streams tables from the source, and inserts their rows through several connections. It holds one statement for each
+/// connection in memory.
 package final class RowLoader: Sendable {
     private static let statementBytes: Int = 1 << 20
 
@@ -18,21 +19,29 @@ package final class RowLoader: Sendable {
         connectionCount = connections.count
         for connection in connections { try connection.run("SET SESSION system_versioning_insert_history=1") }
         packetBytesMax = Int(try connections[0].textValue("SELECT @@max_allowed_packet")) ?? 0
-        endOfTime = connections[0].versionNumber >= 110_500 ? "2106-02-07 06:28:15.999999" : "2038-01-19 03:14:07.999999"
+        endOfTime =
+            connections[0].versionNumber >= 110_500 ? "2106-02-07 06:28:15.999999" : "2038-01-19 03:14:07.999999"
         idle = Mutex(connections)
         for _ in connections { idleCount.signal() }
     }
 
     /// - Parameter progress: receives the number of rows that have been read so far.
-    package func copy(_ table: Table, from source: BlockingConnection, into name: String, progress: (Int) throws(OperationFailure) -> Void)
+    package func copy(
+        _ table: Table, from source: BlockingConnection, into name: String,
+        progress: (Int) throws(OperationFailure) -> Void
+    )
         throws(OperationFailure)
     {
         let columns = table.columns + table.period
         var expressions = columns.map(\.expression)
-        if let end = table.period.last?.expression { expressions[columns.count - 1] = "IF(\(end) >= '2038-01-19 03:14:07', '\(endOfTime)', \(end))" }
+        if let end = table.period.last?.expression {
+            expressions[columns.count - 1] = "IF(\(end) >= '2038-01-19 03:14:07', '\(endOfTime)', \(end))"
+        }
         let names = columns.map { Quoting.identifier($0.name) }.joined(separator: ",")
         let (head, literals) = (Array("INSERT INTO \(name) (\(names)) VALUES ".utf8), columns.map(\.literal))
-        let query = "SELECT \(expressions.joined(separator: ",")) FROM \(table.quotedName)" + (table.period.isEmpty ? "" : " FOR SYSTEM_TIME ALL")
+        let query =
+            "SELECT \(expressions.joined(separator: ",")) FROM \(table.quotedName)"
+            + (table.period.isEmpty ? "" : " FOR SYSTEM_TIME ALL")
         var (statement, rowCount) = (head, 0)
         try source.forEachRow(query) { values throws(OperationFailure) in
             if statement.count > head.count { statement.append(UInt8(ascii: ",")) }
@@ -47,7 +56,9 @@ package final class RowLoader: Sendable {
         if statement.count > head.count { try submit(statement, of: table) }
     }
 
-    package static func append(_ values: [UnsafeRawBufferPointer?], _ literals: [Table.Column.Literal], to statement: inout [UInt8]) {
+    package static func append(
+        _ values: [UnsafeRawBufferPointer?], _ literals: [Table.Column.Literal], to statement: inout [UInt8]
+    ) {
         for index in values.indices {
             statement.append(UInt8(ascii: index == 0 ? "(" : ","))
             guard let value = values[index] else {
@@ -61,7 +72,8 @@ package final class RowLoader: Sendable {
             }
             statement += (literals[index] == .bytes ? "_binary'" : "'").utf8
             var start = 0
-            for offset in value.indices where value[offset] == UInt8(ascii: "'") || value[offset] == UInt8(ascii: "\\") {
+            for offset in value.indices where value[offset] == UInt8(ascii: "'") || value[offset] == UInt8(ascii: "\\")
+            {
                 statement += UnsafeRawBufferPointer(rebasing: value[start..<offset])
                 statement.append(UInt8(ascii: "\\"))
                 start = offset
@@ -73,13 +85,15 @@ package final class RowLoader: Sendable {
     }
 
     private static func isPartOfNumber(_ byte: UInt8) -> Bool {
-        (0x30...0x39).contains(byte) || byte == UInt8(ascii: "-") || byte == UInt8(ascii: ".") || byte == UInt8(ascii: "e")
+        (0x30...0x39).contains(byte) || byte == UInt8(ascii: "-") || byte == UInt8(ascii: ".")
+            || byte == UInt8(ascii: "e")
     }
 
     private func submit(_ statement: [UInt8], of table: Table) throws(OperationFailure) {
         if let error = failure.withLock(\.self) { throw error }
         guard statement.count < packetBytesMax else {
-            throw OperationFailure("a row of \(table.quotedName) is too large; raise max_allowed_packet in database.options on all nodes")
+            throw OperationFailure(
+                "a row of \(table.quotedName) is too large; raise max_allowed_packet in database.options on all nodes")
         }
         idleCount.wait()
         let connection = idle.withLock { $0.removeLast() }

@@ -75,7 +75,9 @@ final class ImportDriver {
 
     private func currentRecord() throws(OperationFailure) -> ImportRecord {
         if let record { return record }
-        let loaded: ImportRecord = try ImportRecord(cluster) { [progress] state in progress.send { $0.recordChanged(state) } }
+        let loaded: ImportRecord = try ImportRecord(cluster) { [progress] state in
+            progress.send { $0.recordChanged(state) }
+        }
         record = loaded
         return loaded
     }
@@ -87,7 +89,8 @@ final class ImportDriver {
 
     private func dropOwnAccount(_ record: ImportRecord) throws(OperationFailure) {
         let user = TargetCluster.accountsUser
-        guard try record.connection.textValue("SELECT COUNT(*) FROM mysql.global_priv WHERE User = '\(user)'") != "0" else { return }
+        guard try record.connection.textValue("SELECT COUNT(*) FROM mysql.global_priv WHERE User = '\(user)'") != "0"
+        else { return }
         try record.connection.run("DROP USER IF EXISTS \(user)@localhost")
     }
 
@@ -114,7 +117,8 @@ final class ImportDriver {
         let isReverse = !record[.reverse].isEmpty
         if progress.current.requestedAction == nil { pause(upToMs: 250) }
         do throws(OperationFailure) {
-            let source = if let watchedSource { watchedSource } else { try record.source(cluster).connect(timeoutSeconds: 10) }
+            let source =
+                if let watchedSource { watchedSource } else { try record.source(cluster).connect(timeoutSeconds: 10) }
             watchedSource = source
             let known = Set(record[.sourceState].split(separator: ","))
             let new = try Cutover.binlogState(of: source).split(separator: ",").filter { !known.contains($0) }
@@ -123,7 +127,9 @@ final class ImportDriver {
                 $0.split(separator: "-").prefix(2)
             }
             let logsCluster = isReverse ? try source.textValue("SELECT @@GLOBAL.log_slave_updates") == "1" : false
-            if record[.sourceWrites].isEmpty, new.contains(where: { !logsCluster || !own.contains($0.split(separator: "-").prefix(2)) }) {
+            if record[.sourceWrites].isEmpty,
+                new.contains(where: { !logsCluster || !own.contains($0.split(separator: "-").prefix(2)) })
+            {
                 try record.commit([.sourceWrites: "true"])
             }
             if isReverse, let problem = try ReverseReplication.problem(of: source) {
@@ -172,7 +178,8 @@ final class ImportDriver {
     private func beginAbort(_ record: ImportRecord) throws(OperationFailure) {
         do throws(OperationFailure) { try Cutover.restoreSource(cluster, record) } catch {
             throw OperationFailure(
-                "nothing was dropped, because the source must be restored first (\(error)); if it is lost, run ddbnode import finish --force")
+                "nothing was dropped, because the source must be restored first (\(error)); if it is lost, run ddbnode import finish --force"
+            )
         }
         try record.commit([.phase: ImportPhase.aborting.rawValue, .restore: ""])
     }
@@ -184,7 +191,9 @@ final class ImportDriver {
 
     private func revert(_ record: ImportRecord) throws(OperationFailure) {
         let source = try record.source(cluster).connect()
-        if let problem = try ReverseReplication.problem(of: source) { throw OperationFailure("the source does not follow the cluster: \(problem)") }
+        if let problem = try ReverseReplication.problem(of: source) {
+            throw OperationFailure("the source does not follow the cluster: \(problem)")
+        }
         let scheduler = try record.connection.textValue("SELECT @@GLOBAL.event_scheduler") == "ON" ? "ON" : ""
         try record.commit([.phase: ImportPhase.reverting.rawValue, .scheduler: scheduler])
         try setScheduler(scheduler.isEmpty ? "" : "OFF", record)
@@ -192,11 +201,18 @@ final class ImportDriver {
         try ReverseReplication.drain(source, from: record.connection)
         // The source may have been read-only before the cutover too.
         let restore = record.list(.restore) + ["SET GLOBAL read_only=OFF"]
-        var notes = ["Remove the options from the source's my.cnf that you added after the cutover, above all read_only."]
+        var notes = [
+            "Remove the options from the source's my.cnf that you added after the cutover, above all read_only."
+        ]
         do throws(OperationFailure) { try Cutover.copyEventStatuses(from: record.connection, to: source) } catch {
-            notes.append("The source's events may differ from the cluster's in their statuses (\(error)); check them with SHOW EVENTS.")
+            notes.append(
+                "The source's events may differ from the cluster's in their statuses (\(error)); check them with SHOW EVENTS."
+            )
         }
-        try record.commit([.phase: ImportPhase.reverted.rawValue, .restore: ImportRecord.encode(restore), .notes: ImportRecord.encode(notes)])
+        try record.commit([
+            .phase: ImportPhase.reverted.rawValue, .restore: ImportRecord.encode(restore),
+            .notes: ImportRecord.encode(notes),
+        ])
         try restoreSource(record)
     }
 
@@ -204,7 +220,9 @@ final class ImportDriver {
     private func finish(_ record: ImportRecord) throws(OperationFailure) {
         let mayFollow = record.list(.restore).contains("STOP SLAVE")
         if mayFollow, (try? record.source(cluster).connect().run("STOP SLAVE", "RESET SLAVE ALL")) == nil {
-            try record.commit([.error: "the old server could not be disconnected; run STOP SLAVE; RESET SLAVE ALL on it"])
+            try record.commit([
+                .error: "the old server could not be disconnected; run STOP SLAVE; RESET SLAVE ALL on it"
+            ])
         }
         try record.connection.run(ReverseReplication.dropAccountSQL)
         try dropOwnAccount(record)

@@ -7,7 +7,8 @@ import ImportMachine
 final class ImportRecord {
     enum Key: String, CaseIterable {
         case phase, address, user, password
-        /// The source's position up to which the cluster has its transactions, and the creation time of that binlog file.
+        /// The source's position up to which the cluster has its transactions, and the creation time of that binlog
+        /// file.
         case position, fileCreated = "file_created"
         /// The position of a statement that may have run, and a fingerprint of its tables before it.
         case pendingStatement = "pending_statement"
@@ -31,9 +32,12 @@ final class ImportRecord {
     private let onChange: (ImportMachine.Record) -> Void
 
     init(_ cluster: TargetCluster, onChange: @escaping (ImportMachine.Record) -> Void) throws(OperationFailure) {
-        (connection, self.onChange) = (try cluster.connect(.main), onChange)
+        connection = try cluster.connect(.main)
+        self.onChange = onChange
         try cluster.awaitEarlierWorker(on: connection)
-        do throws(OperationFailure) { values = try connection.textDictionary("SELECT name, value FROM ddbnode.import") } catch {
+        do throws(OperationFailure) {
+            values = try connection.textDictionary("SELECT name, value FROM ddbnode.import")
+        } catch {
             guard error.number == Self.missingTableNumber else { throw error }
         }
         onChange(state)
@@ -63,12 +67,17 @@ final class ImportRecord {
     func notes(adding new: [String]) -> String {
         var seen: Set<String> = []
         let all = (list(.notes) + new).filter { seen.insert($0).inserted }
-        return Self.encode(all.count > Self.notesMax ? all.prefix(Self.notesMax) + ["Further notes were omitted."] : all)
+        return Self.encode(
+            all.count > Self.notesMax ? all.prefix(Self.notesMax) + ["Further notes were omitted."] : all)
     }
 
     func source(_ cluster: TargetCluster) throws(OperationFailure) -> ImportSource {
-        guard let address = NodeAddress(self[.address]), let password = ImportSource.password(sealed: self[.password], key: cluster.key) else {
-            throw OperationFailure("the source's password was stored under another cluster secret; run ddbnode import start again to renew it")
+        guard let address = NodeAddress(self[.address]),
+            let password = ImportSource.password(sealed: self[.password], key: cluster.key)
+        else {
+            throw OperationFailure(
+                "the source's password was stored under another cluster secret; run ddbnode import start again to renew it"
+            )
         }
         return ImportSource(address: address, user: self[.user], password: password)
     }
@@ -86,7 +95,8 @@ final class ImportRecord {
     /// Stores the changes, and commits them together with the connection's open transaction, if there is one.
     func commit(_ changes: [Key: String]) throws(OperationFailure) {
         let rows = changes.map { "('\($0.rawValue)', \(Quoting.stringLiteral($1)))" }.joined(separator: ", ")
-        try connection.run("INSERT INTO ddbnode.import VALUES \(rows) ON DUPLICATE KEY UPDATE value = VALUES(value)", "COMMIT")
+        try connection.run(
+            "INSERT INTO ddbnode.import VALUES \(rows) ON DUPLICATE KEY UPDATE value = VALUES(value)", "COMMIT")
         for (key, value) in changes { values[key.rawValue] = value }
         onChange(state)
     }

@@ -8,8 +8,8 @@ import ClusterModel
 ///        ▼           ▼                           ▼  │
 ///     aborting ─► aborted ◄── reverted ◄───── reverting
 ///
-/// The phase belongs to the replicated record, from which any master continues. A step commits the next phase there, and
-/// the machine adopts it with `recordChanged`.
+/// The phase belongs to the replicated record, from which any master continues. A step commits the next phase there,
+/// and the machine adopts it with `recordChanged`.
 package struct ImportMachine: Sendable {
     /// The part of the replicated record that decisions and reports depend on.
     package struct Record: Equatable, Sendable {
@@ -117,7 +117,8 @@ package struct ImportMachine: Sendable {
 
     package mutating func requestArrived(_ request: ImportRequest) -> Admission {
         guard let record else {
-            return .wait(milliseconds: 5000, reason: problem ?? "the import waits for an earlier statement to end; try again")
+            return .wait(
+                milliseconds: 5000, reason: problem ?? "the import waits for an earlier statement to end; try again")
         }
         let allowed: [ImportPhase]
         switch request {
@@ -131,10 +132,15 @@ package struct ImportMachine: Sendable {
         }
         let impossible: String = "\(request.action.rawValue) is not possible, because "
         guard allowed.contains(record.phase) else {
-            return .refuse(impossible + (record.phase.isActive ? "the import is \(record.phase.rawValue)" : "no import runs"))
+            return .refuse(
+                impossible + (record.phase.isActive ? "the import is \(record.phase.rawValue)" : "no import runs"))
         }
-        if request == .revert, !record.isReverse { return .refuse(impossible + "the cutover was made without --reverse") }
-        if request.action == .cutover, let problem { return .refuse("the import does not follow the source now: \(problem)") }
+        if request == .revert, !record.isReverse {
+            return .refuse(impossible + "the cutover was made without --reverse")
+        }
+        if request.action == .cutover, let problem {
+            return .refuse("the import does not follow the source now: \(problem)")
+        }
         return queue(request).map(Admission.refuse) ?? .report
     }
 
@@ -170,7 +176,8 @@ package struct ImportMachine: Sendable {
         switch requestState {
         case .failed(_, let reason): return .recordFailure(reason)
         // The source is restored before another cutover begins.
-        case .pending(let request) where record.phase != .cuttingOver || request.action != .cutover: return .perform(request)
+        case .pending(let request) where record.phase != .cuttingOver || request.action != .cutover:
+            return .perform(request)
         case .pending, .none: break
         }
         switch record.phase {
@@ -229,7 +236,9 @@ package struct ImportMachine: Sendable {
 
     package mutating func copyFailed(_ problem: ImportReport.Problem) -> CopyVerdict {
         if !problem.isTransient { failedCopyCount += 1 }
-        guard failedCopyCount >= Self.copyAttemptsMax else { return .repeatCopy("\(problem.message); the copy starts again") }
+        guard failedCopyCount >= Self.copyAttemptsMax else {
+            return .repeatCopy("\(problem.message); the copy starts again")
+        }
         let advice: String = "remove the cause, and run ddbnode import start again"
         return .abort("the copy was given up, and the source is unchanged: \(problem.message); \(advice)")
     }
@@ -242,7 +251,8 @@ package struct ImportMachine: Sendable {
 
     package mutating func copyAdvanced(toBytes bytes: Int, elapsedSeconds: Double) {
         progress.copiedBytes = bytes
-        progress.secondsLeft = Int(elapsedSeconds * Double((progress.totalBytes ?? bytes) - bytes) / Double(max(1, bytes)))
+        progress.secondsLeft = Int(
+            elapsedSeconds * Double((progress.totalBytes ?? bytes) - bytes) / Double(max(1, bytes)))
         progress.problem = nil
     }
 }

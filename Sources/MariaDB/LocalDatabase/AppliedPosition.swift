@@ -102,7 +102,10 @@ package final class AppliedPosition: Sendable {
     /// Resets the position and begins a new generation, because the database may restart at an earlier position.
     package func reset() {
         state.withLock {
-            ($0.value, $0.releasedAtLastPoll, $0.quorumLimit, $0.sampledCommits) = (.start, .start, nil, [])
+            $0.value = .start
+            $0.releasedAtLastPoll = .start
+            $0.quorumLimit = nil
+            $0.sampledCommits = []
             $0.lastClientCommit = nil
             $0.generation += 1
         }

@@ -237,7 +237,8 @@ import TLS
             log.info("database ready", ["pid": "\(server.pid)", "version": server.version])
             self.onEvent(.up(version: server.version))
         case .exited(let exit):
-            (endpoint, startingPID) = (nil, nil)
+            endpoint = nil
+            startingPID = nil
             log.error(
                 "database died",
                 [
@@ -250,10 +251,12 @@ import TLS
             AuditLog.shared.addEvent("database died", [("how", exit.explanation)])
             self.onEvent(.down("it \(exit.explanation)" + (exit.restartInMs == nil ? "" : "; it is started again")))
         case .failed(let problem):
-            (endpoint, startingPID) = (nil, nil)
+            endpoint = nil
+            startingPID = nil
             self.onEvent(.failed(problem.description))
         case .stopped:
-            (endpoint, startingPID) = (nil, nil)
+            endpoint = nil
+            startingPID = nil
             server = nil
             if isStopped { return self.onEvent(.stopped) }
             if let pendingReplacement { runReplacement(pendingReplacement) } else { self.onEvent(.halted) }

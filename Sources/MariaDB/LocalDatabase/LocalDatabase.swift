@@ -29,9 +29,13 @@ package import NodeConfig
     private let dataDirectory: String
 
     package init(_ loop: EventLoop, _ settings: NodeSettings, directory: String) {
-        (self.loop, self.dataDirectory, isPrivate) = (loop, directory, settings.database.mode == .private)
-        (control, positionConnection) = (ControlConnection(loop), ControlConnection(loop))
-        (indexConnection, readerConnection) = (ControlConnection(loop), ControlConnection(loop))
+        self.loop = loop
+        self.dataDirectory = directory
+        isPrivate = settings.database.mode == .private
+        control = ControlConnection(loop)
+        positionConnection = ControlConnection(loop)
+        indexConnection = ControlConnection(loop)
+        readerConnection = ControlConnection(loop)
         unloggedConnection = ControlConnection(loop, isLogged: false)
         control.linkedConnections += [indexConnection, readerConnection, unloggedConnection]
         probe = DatabaseProbe(loop, paths: [directory, directory + "/mariadb"], silentAfterMs: settings.failover.activeDatabaseTimeoutMs)
@@ -151,8 +155,10 @@ package struct DatabasePositions {
 
     fileprivate init(_ found: SmallResult) {
         let (logged, replicated) = (found["binlog"] ?? "", found["slave"] ?? "")
-        (binlogEnd, appliedAsReplica) = (Position(list: logged) ?? .start, Position(list: replicated) ?? .start)
-        (hasLogged, hasReplicated) = (!logged.isEmpty, !replicated.isEmpty)
+        binlogEnd = Position(list: logged) ?? .start
+        appliedAsReplica = Position(list: replicated) ?? .start
+        hasLogged = !logged.isEmpty
+        hasReplicated = !replicated.isEmpty
         lastByWriter = (found["state"] ?? "").split(separator: ",").compactMap { GTID($0) }
     }
 }

@@ -23,7 +23,8 @@ package import MariaDBConnector
     private let recordPath: String
 
     init(_ control: ControlConnection, directory: String, isPrivate: Bool) {
-        (self.control, self.isPrivate) = (control, isPrivate)
+        self.control = control
+        self.isPrivate = isPrivate
         recordPath = directory + (isPrivate ? "/mariadb/ddbnode.log-origin" : "/external.log-origin")
     }
 

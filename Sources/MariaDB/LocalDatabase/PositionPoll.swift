@@ -25,7 +25,10 @@ import MariaDBConnector
 
     /// On a master, polls the end of the binlog. On a slave, polls the last applied transaction.
     package init(_ database: LocalDatabase, as role: Role, idleMs: Int) {
-        (loop, control, appliedPosition, self.idleIntervalMs) = (database.loop, database.positionConnection, database.appliedPosition, idleMs)
+        loop = database.loop
+        control = database.positionConnection
+        appliedPosition = database.appliedPosition
+        self.idleIntervalMs = idleMs
         sql = role == .master ? "SELECT @@GLOBAL.gtid_binlog_pos" : "SELECT @@GLOBAL.gtid_slave_pos"
         observeWaits()
     }

@@ -17,7 +17,10 @@ package struct RequiredSettings: Equatable {
     package var skipsRowErrors = false
 
     package init(isMaster: Bool, serverID: UInt32 = 0, holdsCommits: Bool? = nil, isPrivate: Bool, connectionsMin: Int = 0) {
-        (self.isMaster, self.serverID, self.delaysCommits, self.isPrivate) = (isMaster, serverID, holdsCommits, isPrivate)
+        self.isMaster = isMaster
+        self.serverID = serverID
+        self.delaysCommits = holdsCommits
+        self.isPrivate = isPrivate
         self.connectionsMin = connectionsMin
     }
 
@@ -46,11 +49,18 @@ package struct RequiredSettings: Equatable {
         var optionValue: String?
 
         init(_ variable: String, _ value: String, _ enforcement: Enforcement, _ reason: String, option: String? = nil) {
-            (self.variable, self.value, self.enforcement, self.reason, optionValue) = (variable, .exactly(value), enforcement, reason, option)
+            self.variable = variable
+            self.value = .exactly(value)
+            self.enforcement = enforcement
+            self.reason = reason
+            optionValue = option
         }
 
         init(_ variable: String, atLeast least: Int, _ enforcement: Enforcement, _ reason: String) {
-            (self.variable, value, self.enforcement, self.reason) = (variable, .atLeast(least), enforcement, reason)
+            self.variable = variable
+            value = .atLeast(least)
+            self.enforcement = enforcement
+            self.reason = reason
         }
 
         func isMet(by found: String?) -> Bool {

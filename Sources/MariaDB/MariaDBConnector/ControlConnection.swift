@@ -29,7 +29,10 @@ package final class ControlConnection {
     private let isLogged: Bool
 
     /// - Parameter isLogged: if false, every session has `sql_log_bin=0`. Such a session has no identity in the log, so it is never replaced.
-    package init(_ loop: EventLoop, isLogged: Bool = true) { (self.loop, self.isLogged) = (loop, isLogged) }
+    package init(_ loop: EventLoop, isLogged: Bool = true) {
+        self.loop = loop
+        self.isLogged = isLogged
+    }
 
     /// Switches to a new target and fails the requests queued for the previous one.
     package func setTarget(_ target: DatabaseTarget?) {

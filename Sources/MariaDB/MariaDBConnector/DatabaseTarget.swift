@@ -21,7 +21,10 @@ package struct DatabaseAccount: Hashable, Sendable {
     package var negotiatedTLS: NegotiatedTLS?
 
     package init(user: String, password: String, host: String? = nil, options: LoginOptions = LoginOptions()) {
-        (self.user, self.password, self.clientHost, self.options) = (user, password, host, options)
+        self.user = user
+        self.password = password
+        self.clientHost = host
+        self.options = options
     }
 
     package init(user: String, passwordHash: [UInt8], host: String?, options: LoginOptions = LoginOptions()) {

@@ -54,13 +54,18 @@ package struct AdoptedFiles {
     package func prepareForNode() throws(OperationFailure) -> Findings {
         try withServer { server throws(OperationFailure) in
             let connection: BlockingConnection = try connect(to: server)
-            guard try connection.rows("SELECT 1 FROM information_schema.SCHEMATA WHERE SCHEMA_NAME = 'ddbnode'").isEmpty else {
-                throw OperationFailure("the server has a database named ddbnode, which is reserved for the node; drop or rename it")
+            guard try connection.rows("SELECT 1 FROM information_schema.SCHEMATA WHERE SCHEMA_NAME = 'ddbnode'").isEmpty
+            else {
+                throw OperationFailure(
+                    "the server has a database named ddbnode, which is reserved for the node; drop or rename it")
             }
             let findings: Findings = Findings(
-                rootLogins: try connection.textColumn(Self.rootLoginsSQL), orphans: try connection.textColumn(Self.orphansSQL))
+                rootLogins: try connection.textColumn(Self.rootLoginsSQL),
+                orphans: try connection.textColumn(Self.orphansSQL))
             for table in Self.savedTables {
-                let arguments: [String] = ["--no-create-info", "--skip-triggers", "--result-file=\(dumpPath(table))", "mysql", table]
+                let arguments: [String] = [
+                    "--no-create-info", "--skip-triggers", "--result-file=\(dumpPath(table))", "mysql", table,
+                ]
                 try run(programs.dump, arguments, on: server)
             }
             try connection.run("DELETE FROM mysql.gtid_slave_pos", "COMMIT")
@@ -75,7 +80,8 @@ package struct AdoptedFiles {
             try connection.run("USE mysql")
             for table in Self.savedTables {
                 let dump: [UInt8]?
-                do throws(SystemError) { dump = try FileIO.readAll(dumpPath(table), bytesMax: Self.dumpBytesMax) } catch {
+                do throws(SystemError) { dump = try FileIO.readAll(dumpPath(table), bytesMax: Self.dumpBytesMax) } catch
+                {
                     throw OperationFailure("\(error)")
                 }
                 if let dump { try connection.runScript(Array("DELETE FROM \(table);\n".utf8) + dump) }
@@ -98,7 +104,9 @@ package struct AdoptedFiles {
                 count += 1
                 isCounted = true
             }
-            guard isCounted, line.contains("ddbnode.".utf8) || line.contains("ddbnode`.".utf8) || line.starts(with: "FLUSH HOSTS".utf8)
+            guard isCounted,
+                line.contains("ddbnode.".utf8) || line.contains("ddbnode`.".utf8)
+                    || line.starts(with: "FLUSH HOSTS".utf8)
             else { return }
             count -= 1
             isCounted = false
@@ -108,7 +116,9 @@ package struct AdoptedFiles {
 
     private func dumpPath(_ table: String) -> String { "\(savedDirectory)/\(table).sql" }
 
-    private func withServer<Value>(_ body: (ScratchServer) throws(OperationFailure) -> Value) throws(OperationFailure) -> Value {
+    private func withServer<Value>(_ body: (ScratchServer) throws(OperationFailure) -> Value) throws(OperationFailure)
+        -> Value
+    {
         let options: [String] = ["--skip-grant-tables", "--innodb-buffer-pool-size=128M", "--max-allowed-packet=1G"]
         let server: ScratchServer = try OperationFailure.catching { () throws(MariaDBServerError) in
             try ScratchServer(programs, datadir: datadir, settings: settings, options: options)
@@ -128,7 +138,8 @@ package struct AdoptedFiles {
     ) throws(OperationFailure) {
         let program: String = try OperationFailure.catching(find)
         let login: [String] = ["--no-defaults", "--socket=\(server.socket)", "--user=root"]
-        let output: ProcessCommand.Output = ProcessCommand(program, login + arguments).run(timeoutSeconds: Self.timeoutSeconds)
+        let output: ProcessCommand.Output = ProcessCommand(program, login + arguments).run(
+            timeoutSeconds: Self.timeoutSeconds)
         guard output.code == 0 else {
             throw OperationFailure("\(program) failed with exit code \(output.code): \(output.text.suffix(600))")
         }

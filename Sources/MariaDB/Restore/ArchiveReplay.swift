@@ -27,7 +27,9 @@ final class ArchiveReplay {
     private var relayPath: String { work + "/archive" }
 
     init(_ server: BlockingConnection, work: String, progress: @escaping (String) -> Void) {
-        (self.server, self.work, self.progress) = (server, work, progress)
+        self.server = server
+        self.work = work
+        self.progress = progress
     }
 
     /// Returns the position that was reached.
@@ -70,7 +72,9 @@ final class ArchiveReplay {
     }
 
     private func writeBuffer() throws(OperationFailure) {
-        do throws(SystemError) { try FileIO.write(fileBytes == 0 ? head + buffer : buffer, toFile: relayPath, appending: fileBytes > 0) } catch {
+        do throws(SystemError) {
+            try FileIO.write(fileBytes == 0 ? head + buffer : buffer, toFile: relayPath, appending: fileBytes > 0)
+        } catch {
             throw OperationFailure("the relay log cannot be written: \(error)")
         }
         fileBytes += buffer.count
@@ -81,17 +85,26 @@ final class ArchiveReplay {
         guard fileBytes + buffer.count > 0 else { return }
         try writeBuffer()
         try requireFreeSpace(in: work)
-        // The server creates two relay logs, and the archive replaces the closed one. The host is never contacted, because only the SQL thread starts.
+        // The server creates two relay logs, and the archive replaces the closed one. The host is never contacted,
+        // because only the SQL thread starts.
         try server.run("CHANGE MASTER TO MASTER_HOST='archive.invalid', MASTER_USE_GTID=no", "FLUSH LOCAL RELAY LOGS")
         let first = ((try? FileIO.entryNames(in: work)) ?? []).filter { $0.hasPrefix("relay.0") }.min() ?? ""
-        guard rename(relayPath, work + "/" + first) == 0 else { throw OperationFailure("\(SystemError("rename to " + first))") }
-        try server.run("CHANGE MASTER TO RELAY_LOG_FILE=\(Quoting.stringLiteral(first)), RELAY_LOG_POS=4", "START SLAVE SQL_THREAD")
+        guard rename(relayPath, work + "/" + first) == 0 else {
+            throw OperationFailure("\(SystemError("rename to " + first))")
+        }
+        try server.run(
+            "CHANGE MASTER TO RELAY_LOG_FILE=\(Quoting.stringLiteral(first)), RELAY_LOG_POS=4", "START SLAVE SQL_THREAD"
+        )
         while try server.textValue("SELECT MASTER_GTID_WAIT('\(goal)', 1)") != "0" {
             let applied = try server.textValue("SELECT @@gtid_slave_pos")
             progress("replaying \(applied) of \(goal)")
             // These are Slave_SQL_Running and Last_SQL_Errno.
-            guard let row = try server.textRows("SHOW SLAVE STATUS").first, row.count > 36 else { throw OperationFailure("the replay has stopped") }
-            guard row[11] == "Yes" else { throw OperationFailure("the transaction after \(applied) cannot be replayed: error \(row[36])") }
+            guard let row = try server.textRows("SHOW SLAVE STATUS").first, row.count > 36 else {
+                throw OperationFailure("the replay has stopped")
+            }
+            guard row[11] == "Yes" else {
+                throw OperationFailure("the transaction after \(applied) cannot be replayed: error \(row[36])")
+            }
             try requireFreeSpace(in: work)
         }
         try server.run("STOP SLAVE", "RESET SLAVE ALL")

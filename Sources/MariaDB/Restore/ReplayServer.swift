@@ -25,7 +25,8 @@ struct ReplayServer {
             """
         let own: [String] = [
             "--tmpdir=\(work)", "--init-file=\(work)/account.sql", "--relay-log=\(work)/relay",
-            "--server-id=\(UInt32.max)", "--init-slave=\(SessionVariables.applierSetupSQL)", "--slave-parallel-threads=0",
+            "--server-id=\(UInt32.max)", "--init-slave=\(SessionVariables.applierSetupSQL)",
+            "--slave-parallel-threads=0",
             "--max-allowed-packet=1G", "--innodb-buffer-pool-size=256M", "--innodb-log-file-size=256M",
             "--innodb-flush-log-at-trx-commit=0", "--log-bin-trust-function-creators",
             "--innodb-buffer-pool-load-at-startup=0",
@@ -45,7 +46,8 @@ struct ReplayServer {
     }
 
     private static func setting(_ option: String) -> ServerSetting {
-        let parts: [Substring] = option.dropFirst(2).split(separator: "=", maxSplits: 1, omittingEmptySubsequences: false)
+        let parts: [Substring] = option.dropFirst(2).split(
+            separator: "=", maxSplits: 1, omittingEmptySubsequences: false)
         var setting: ServerSetting = ServerSetting(name: String(parts[0]), value: String(parts.last ?? ""))
         if setting.name.hasSuffix("innodb_data_file_path") { setting.value.replace(/[^;]*\//, with: "") }
         return setting
@@ -66,5 +68,6 @@ func requireFreeSpace(in directory: String, forBytes bytes: Int = 0) throws(Oper
     let neededMiB: Int = bytes >> 20 + 1024
     let freeMiB: Int = Int(clamping: disk.f_bavail * disk.f_frsize) >> 20
     guard freeMiB < neededMiB else { return }
-    throw OperationFailure("the restore needs \(neededMiB) MiB of free space in \(directory), whose disk has \(freeMiB) MiB")
+    throw OperationFailure(
+        "the restore needs \(neededMiB) MiB of free space in \(directory), whose disk has \(freeMiB) MiB")
 }

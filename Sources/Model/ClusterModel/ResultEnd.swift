@@ -21,7 +21,14 @@ package struct ResultEnd: Equatable, Sendable {
         affected: UInt64 = 0, insertID: UInt64 = 0, warnings: UInt64 = 0, status: ServerStatus? = nil, info: [UInt8] = [],
         position: Position? = nil, session: [UInt8] = [], changedSession: Bool = false, more: Bool = false
     ) {
-        (self.affectedRows, self.insertID, self.warningCount, self.status, self.infoMessage) = (affected, insertID, warnings, status, info)
-        (self.position, self.sessionTrackingData, self.hasSessionChanged, self.hasMoreResults) = (position, session, changedSession, more)
+        self.affectedRows = affected
+        self.insertID = insertID
+        self.warningCount = warnings
+        self.status = status
+        self.infoMessage = info
+        self.position = position
+        self.sessionTrackingData = session
+        self.hasSessionChanged = changedSession
+        self.hasMoreResults = more
     }
 }

@@ -35,7 +35,8 @@ package enum ClientCertificates {
         clients.caCertificates = try settings.caCertificatesPath.map { (path) throws(Problem) in try read(path, "tls.authorities") }
         clients.revocationLists = try settings.revocationListsPath.map { (path) throws(Problem) in try read(path, "tls.revocations") }
         clients.minimumVersion = settings.minimumVersion == .tls13 ? .tls13 : .tls12
-        (clients.ciphers, clients.keyExchangeGroups) = (settings.ciphers, settings.keyExchangeGroups)
+        clients.ciphers = settings.ciphers
+        clients.keyExchangeGroups = settings.keyExchangeGroups
         clients.isRequired = settings.clientEncryption == .require
         return clients
     }

@@ -11,7 +11,9 @@ package final class NodeView {
 
     /// - Parameter publishFacts: sends the node's current facts to all client loops.
     package init(_ loop: EventLoop, _ facts: NodeFacts, publishFacts: @escaping @LoopActor @Sendable () -> Void) {
-        (self.loop, self.facts, self.publishFacts) = (loop, facts, publishFacts)
+        self.loop = loop
+        self.facts = facts
+        self.publishFacts = publishFacts
     }
 
     /// Runs `request` on the node's event loop, then `done` on `loop`. When `done` runs, `facts` is at least as recent as the reply.

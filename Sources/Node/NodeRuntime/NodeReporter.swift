@@ -72,21 +72,29 @@ import Telemetry
 
     var facts: NodeFacts {
         var facts = NodeFacts(settings, id: context.id, uuid: context.directory.state.uuid, address: context.advertisedAddress)
-        (facts.statementRole, facts.reportedRole, facts.roleChangeCount) = (roles.current.statementRole, roles.reportedRole, roles.roleChangeCount)
+        facts.statementRole = roles.current.statementRole
+        facts.reportedRole = roles.reportedRole
+        facts.roleChangeCount = roles.roleChangeCount
         // A master that is stepping down reports its own epoch to waiting requests, even if the election has moved to a later epoch.
         facts.epoch = roles.current.master?.epoch ?? elections.epoch
-        (facts.masterPortAddress, facts.masterMySQLAddress) = (masterPortAddress, masterMySQLAddress)
-        (facts.masterAddress, facts.servesReads, facts.noMasterReason) = (roles.masterAddress, servesReads, roles.noMasterReason)
-        (facts.notReadyError, facts.hasServedClients, facts.writeRefusal) = (
-            supervisor.notReady, supervisor.hasServedClients, roles.current.activeRole?.writeRefusal ?? node.importKeeper.writeRefusal
-        )
+        facts.masterPortAddress = masterPortAddress
+        facts.masterMySQLAddress = masterMySQLAddress
+        facts.masterAddress = roles.masterAddress
+        facts.servesReads = servesReads
+        facts.noMasterReason = roles.noMasterReason
+        facts.notReadyError = supervisor.notReady
+        facts.hasServedClients = supervisor.hasServedClients
+        facts.writeRefusal = roles.current.activeRole?.writeRefusal ?? node.importKeeper.writeRefusal
         facts.formerMasterHeardMs = elections.formerLeaderHeardMs
         facts.dataRefusal = context.isWitness ? .witnessRefusal(master: roles.masterDescription) : membership.removalError
-        (facts.delaysWrites, facts.isStopping, facts.isDatabaseUp) = (
-            roles.isSwitchingOver || node.splitClaimant.delaysWrites, context.isStopping, context.database.isUp
-        )
-        (facts.configuration, facts.removedNodeIDs) = (configuration, context.membership.removedMembers.map(\.id))
-        (facts.appliedTerm, facts.databaseVersion, facts.endpoints) = (context.appliedPosition.generation, supervisor.version, endpoints)
+        facts.delaysWrites = roles.isSwitchingOver || node.splitClaimant.delaysWrites
+        facts.isStopping = context.isStopping
+        facts.isDatabaseUp = context.database.isUp
+        facts.configuration = configuration
+        facts.removedNodeIDs = context.membership.removedMembers.map(\.id)
+        facts.appliedTerm = context.appliedPosition.generation
+        facts.databaseVersion = supervisor.version
+        facts.endpoints = endpoints
         return facts
     }
 
@@ -231,31 +239,40 @@ extension NodeReporter: MonitoredNode {
         let (own, isRemoved, probe) = (roles.nodes().first { $0.id == context.id }, context.directory.state.isRemoved, context.probe)
         let scheme = settings.tls.clientEncryption == .require ? "https" : "http"
         var report = NodeReport()
-        (report.id, report.epoch, report.role) = (Int(context.id.rawValue), Int(clamping: elections.epoch.rawValue), roles.reportedRole)
+        report.id = Int(context.id.rawValue)
+        report.epoch = Int(clamping: elections.epoch.rawValue)
+        report.role = roles.reportedRole
         report.state = context.isStopping ? .stopping : isRemoved ? .removed : probe.healthProblem?.memberState ?? own?.state ?? .starting
         let health = self.health
-        (report.version, report.databaseVersion) = ("\(DDBVersion.text) (\(buildCommit))", supervisor.version == "-" ? "" : supervisor.version)
-        (report.diskFreeBytes, report.diskSizeBytes) = (
-            probe.diskSpace.map { Int(clamping: $0.freeBytes) }, probe.diskSpace.map { Int(clamping: $0.sizeBytes) }
-        )
-        (report.startedAtUnixMs, report.hasHealthProblem) = (startedAtUnixMs, health.problem != nil)
-        (report.healthText, report.healthProblems, report.progressText) = (health.text, localProblem ?? "", progressMessage)
-        (report.appliedPosition, report.clientCount) = ("\(context.appliedPosition.value)", clients.sharedState.slots.clientCount)
-        (report.mysqlAddress, report.httpURL) = (
-            mysqlAddress.map(replacingWildcardHost) ?? "", httpAddress.map { "\(scheme)://\(replacingWildcardHost($0))/" } ?? ""
-        )
-        (report.isDatabaseHealthy, report.databaseUnresponsiveMs) = (context.database.isUp && probe.healthProblem == nil, probe.unansweredPingMs)
+        report.version = "\(DDBVersion.text) (\(buildCommit))"
+        report.databaseVersion = supervisor.version == "-" ? "" : supervisor.version
+        report.diskFreeBytes = probe.diskSpace.map { Int(clamping: $0.freeBytes) }
+        report.diskSizeBytes = probe.diskSpace.map { Int(clamping: $0.sizeBytes) }
+        report.startedAtUnixMs = startedAtUnixMs
+        report.hasHealthProblem = health.problem != nil
+        report.healthText = health.text
+        report.healthProblems = localProblem ?? ""
+        report.progressText = progressMessage
+        report.appliedPosition = "\(context.appliedPosition.value)"
+        report.clientCount = clients.sharedState.slots.clientCount
+        report.mysqlAddress = mysqlAddress.map(replacingWildcardHost) ?? ""
+        report.httpURL = httpAddress.map { "\(scheme)://\(replacingWildcardHost($0))/" } ?? ""
+        report.isDatabaseHealthy = context.database.isUp && probe.healthProblem == nil
+        report.databaseUnresponsiveMs = probe.unansweredPingMs
         report.isServing = supervisor.isServing && !isRemoved && !context.isStopping && (context.isWitness || report.isDatabaseHealthy)
         if isFirstStartPending { report.isServing = false }
         report.acceptsWrites = roles.isMaster && report.isServing && roles.current.activeRole?.writeRefusal == nil
         if report.acceptsWrites, let refusal = node.importKeeper.writeRefusal {
-            (report.acceptsWrites, report.isImporting, report.progressText) = (false, true, refusal.messageText)
+            report.acceptsWrites = false
+            report.isImporting = true
+            report.progressText = refusal.messageText
         }
-        (report.isFailoverPaused, report.hasAutomaticFailover, report.isInContactWithMaster) = (
-            isFailoverPaused, isAutoFailoverActive, roles.leaderLink?.hasRecentHeartbeat ?? false
-        )
+        report.isFailoverPaused = isFailoverPaused
+        report.hasAutomaticFailover = isAutoFailoverActive
+        report.isInContactWithMaster = roles.leaderLink?.hasRecentHeartbeat ?? false
         if let master = roles.current.master, let redundancy {
-            (report.writeQuota, report.failoverEstimateMs) = (master.throttle.quota, master.throttle.failoverEstimateMs)
+            report.writeQuota = master.throttle.quota
+            report.failoverEstimateMs = master.throttle.failoverEstimateMs
             report.failuresTolerated =
                 isAutoFailoverActive
                 ? redundancy.failuresTolerated(

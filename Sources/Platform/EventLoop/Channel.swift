@@ -60,7 +60,8 @@ package final class Channel: DescriptorWatcher, IterationEndWork {
 
     package convenience init(_ loop: EventLoop, _ connection: Connection) {
         self.init(loop, connection.descriptor)
-        (transport, outputBuffer) = (connection.transport, connection.unsentTLSRecords)
+        transport = connection.transport
+        outputBuffer = connection.unsentTLSRecords
     }
 
     private static let handshakeTimeoutMs = 5000
@@ -78,18 +79,21 @@ package final class Channel: DescriptorWatcher, IterationEndWork {
     /// Starts TLS as the accepting side.
     /// - Parameter bytes: The input that followed the peer's TLS request. An attacker may have injected it, so it is never treated as plaintext.
     package func acceptTLS(by transport: any Transport, _ bytes: [UInt8]) {
-        (self.transport, isTLSServer) = (transport, true)
+        self.transport = transport
+        isTLSServer = true
         startHandshakeTimeout()
         if !bytes.isEmpty { runHandshakeStep(transport, bytes) }
     }
 
     private func runHandshakeStep(_ own: any Transport, _ bytes: [UInt8]) {
         let step = HandshakeStep(own, bytes)
-        (transport, isHandshakeRunning) = (step, true)
+        transport = step
+        isHandshakeRunning = true
         setInterest(.readable, false)
         step.run(beside: loop) { [self] outcome in
             guard isOpen else { return }
-            (transport, isHandshakeRunning) = (outcome.transport, false)
+            transport = outcome.transport
+            isHandshakeRunning = false
             setInterest(.readable, !readingPaused)
             outputBuffer += outcome.replyRecords
             if let error = outcome.error { return sendAlertAndClose(error) }
@@ -133,7 +137,14 @@ package final class Channel: DescriptorWatcher, IterationEndWork {
         loop.unwatch(watchID, descriptor)
         // Keep pending TLS records: without them, the peer could not decrypt later ones.
         let given = Connection(descriptor, transport, unsent: transport == nil ? [] : Array(outputBuffer[sentOffset...]))
-        (descriptor, transport, self.watchID, handler, outputBuffer, pendingPlaintext, sentOffset, outputBudget) = (-1, nil, nil, nil, [], [], 0, nil)
+        descriptor = -1
+        transport = nil
+        self.watchID = nil
+        handler = nil
+        outputBuffer = []
+        pendingPlaintext = []
+        sentOffset = 0
+        outputBudget = nil
         return given
     }
 
@@ -382,7 +393,11 @@ package final class Channel: DescriptorWatcher, IterationEndWork {
         descriptor = -1
         watchID = nil
         if case .tlsFailed = how { onTLSFailure?() }
-        (outputBuffer, pendingPlaintext, transport, makeTLSTransport, onTLSFailure) = ([], [], nil, nil, nil)
+        outputBuffer = []
+        pendingPlaintext = []
+        transport = nil
+        makeTLSTransport = nil
+        onTLSFailure = nil
         sentOffset = 0
         outputBudget = nil
         let handler = self.handler

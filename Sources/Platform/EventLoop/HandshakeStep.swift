@@ -19,7 +19,10 @@ final class HandshakeStep: Transport, @unchecked Sendable {
     private let transport: any Transport
     private let input: [UInt8]
 
-    init(_ transport: any Transport, _ input: [UInt8]) { (self.transport, self.input) = (transport, input) }
+    init(_ transport: any Transport, _ input: [UInt8]) {
+        self.transport = transport
+        self.input = input
+    }
 
     /// Runs the step on the handshake thread and calls `done` on the loop.
     func run(beside loop: EventLoop, done: @escaping (Outcome) -> Void) {
@@ -38,7 +41,8 @@ final class HandshakeStep: Transport, @unchecked Sendable {
         input.withUnsafeBytes { bytes in
             do throws(TransportError) {
                 let opened = try transport.decrypt(bytes, into: room, answering: &outcome.replyRecords)
-                (outcome.plaintext, outcome.isEndOfStream) = (Array(room[..<opened.count]), opened.isEndOfStream)
+                outcome.plaintext = Array(room[..<opened.count])
+                outcome.isEndOfStream = opened.isEndOfStream
             } catch {
                 outcome.error = error
             }

@@ -34,7 +34,9 @@ package struct NegotiatedTLS: Hashable, Sendable {
     package let certificate: CertificateNames?
 
     package init(version: String, cipher: String, certificate: CertificateNames?) {
-        (self.version, self.cipher, self.certificate) = (version, cipher, certificate)
+        self.version = version
+        self.cipher = cipher
+        self.certificate = certificate
     }
 }
 
@@ -43,7 +45,10 @@ package struct CertificateNames: Hashable, Sendable {
     package let subject: [UInt8]
     package let issuer: [UInt8]
 
-    package init(subject: [UInt8], issuer: [UInt8]) { (self.subject, self.issuer) = (subject, issuer) }
+    package init(subject: [UInt8], issuer: [UInt8]) {
+        self.subject = subject
+        self.issuer = issuer
+    }
 }
 
 package struct DecryptedBytes: Equatable, Sendable {
@@ -51,7 +56,10 @@ package struct DecryptedBytes: Equatable, Sendable {
     /// Whether the peer has signalled the end of its data.
     package let isEndOfStream: Bool
 
-    package init(count: Int, isLast: Bool) { (self.count, self.isEndOfStream) = (count, isLast) }
+    package init(count: Int, isLast: Bool) {
+        self.count = count
+        self.isEndOfStream = isLast
+    }
 }
 
 /// A TLS failure that makes the connection unusable.
@@ -70,6 +78,8 @@ package struct Connection: @unchecked Sendable {
     let unsentTLSRecords: [UInt8]
 
     package init(_ descriptor: Int32, _ transport: (any Transport)? = nil, unsent: [UInt8] = []) {
-        (self.descriptor, self.transport, self.unsentTLSRecords) = (descriptor, transport, unsent)
+        self.descriptor = descriptor
+        self.transport = transport
+        self.unsentTLSRecords = unsent
     }
 }

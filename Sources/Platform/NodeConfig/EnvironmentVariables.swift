@@ -8,7 +8,10 @@ package struct EnvironmentVariables: Sendable {
         package let message: String
         package var description: String { "\(name): \(message)" }
 
-        package init(_ name: String, _ message: String) { (self.name, self.message) = (name, message) }
+        package init(_ name: String, _ message: String) {
+            self.name = name
+            self.message = message
+        }
     }
 
     static let settingPrefix: String = "DDBNODE_"

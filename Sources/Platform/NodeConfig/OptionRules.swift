@@ -8,7 +8,9 @@ package enum OptionRules {
         let advice: String
 
         init(_ names: String, allows: @escaping @Sendable (String) -> Bool = { _ in false }, _ advice: String) {
-            (self.optionPatterns, self.allowsValue, self.advice) = (names.split(whereSeparator: \.isWhitespace), allows, advice)
+            self.optionPatterns = names.split(whereSeparator: \.isWhitespace)
+            self.allowsValue = allows
+            self.advice = advice
         }
 
         /// mariadbd accepts any unambiguous prefix of an option's name, so a prefix matches too.

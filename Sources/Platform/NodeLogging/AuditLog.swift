@@ -62,7 +62,8 @@ package final class AuditLog: Sendable {
     /// Starts appending to the file at `path`. At half of `bytesMax`, the file is rotated to `.old`, replacing the previous one.
     package func startWriting(_ path: String, bytesMax: Int) throws(SystemError) {
         let earlier = try Self.readLastEvents(of: path)
-        (file.path, overflowFile.path) = (path, path + ".overflow")
+        file.path = path
+        overflowFile.path = path + ".overflow"
         try open(file)
         state.withLock { state in
             state.recentEvents = Array((earlier.suffix(Self.recentEventsMax) + state.recentEvents).suffix(Self.recentEventsMax))
@@ -171,7 +172,8 @@ package final class AuditLog: Sendable {
         if file.descriptor >= 0 { close(file.descriptor) }
         var status = stat()
         fstat(new, &status)
-        (file.descriptor, file.sizeBytes) = (new, Int(status.st_size))
+        file.descriptor = new
+        file.sizeBytes = Int(status.st_size)
     }
 
     // MARK: Reading an existing file

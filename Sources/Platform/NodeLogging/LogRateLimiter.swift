@@ -67,7 +67,10 @@ package struct LogRateLimiter<Line> {
 
     private static func releaseIfDue(_ entry: inout Entry, nowMs: Int) -> (Line, Int)? {
         guard nowMs >= entry.nextWriteAtMs, let line = entry.lastSuppressedLine else { return nil }
-        defer { (entry.lastSuppressedLine, entry.suppressedCount) = (nil, 0) }
+        defer {
+            entry.lastSuppressedLine = nil
+            entry.suppressedCount = 0
+        }
         entry.interval.next()
         entry.nextWriteAtMs = nowMs + entry.interval.currentMs
         return (line, entry.suppressedCount)

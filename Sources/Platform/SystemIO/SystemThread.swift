@@ -1,7 +1,8 @@
 import Glibc
 
-/// A dedicated thread that ends when its body returns. Use it for state that the kernel binds to a thread, such as a child process or a
-/// scheduling policy. Dispatch is unsuitable for that, because it creates and ends its threads at will.
+/// A dedicated thread that ends when its body returns. Use it for state that the kernel binds to a thread, such as a
+/// child process or a scheduling policy. Dispatch is unsuitable for that, because it creates and ends its threads at
+/// will.
 package enum SystemThread {
     private final class Body {
         let run: @Sendable () -> Void

@@ -9,7 +9,10 @@ package final class Encryption: Sendable {
         package var current: [UInt8]
         package var former: [UInt8]?
 
-        package init(_ current: [UInt8], former: [UInt8]? = nil) { (self.current, self.former) = (current, former) }
+        package init(_ current: [UInt8], former: [UInt8]? = nil) {
+            self.current = current
+            self.former = former
+        }
 
         fileprivate var all: [[UInt8]] { [current] + (former.map { [$0] } ?? []) }
     }
@@ -52,7 +55,9 @@ package final class Encryption: Sendable {
         }
         if let secrets, !isRequired { methods.append(ConnectMethod(secret: secrets.current, context: nil)) }
         state.withLock { state in
-            (state.secrets, state.requiresNodeTLS, state.connectMethods) = (secrets, isRequired, methods)
+            state.secrets = secrets
+            state.requiresNodeTLS = isRequired
+            state.connectMethods = methods
             state.incomingContext = (try? Self.makeIncomingContext(state.clientTLS, secrets)) ?? nil
         }
         fallbacksByAddress.withLock { $0 = [:] }
@@ -112,7 +117,11 @@ package final class Encryption: Sendable {
     package func setClientTLS(_ clients: ClientTLS?) throws(TransportError) {
         let context = try Self.makeIncomingContext(clients, state.withLock(\.secrets))
         let expiry = clients.map { time(nil) + $0.identity.secondsUntilExpiry }
-        state.withLock { ($0.incomingContext, $0.clientTLS, $0.certificateExpiryTime) = (context, clients, expiry) }
+        state.withLock {
+            $0.incomingContext = context
+            $0.clientTLS = clients
+            $0.certificateExpiryTime = expiry
+        }
     }
 
     /// Returns a transport for an incoming TLS connection, or nil if TLS is unavailable.

@@ -7,7 +7,10 @@ package struct TLSIdentity: Sendable, Equatable {
     /// The leaf certificate, followed by its chain.
     package let certificates: [UInt8]
 
-    package init(key: [UInt8], certificates: [UInt8]) { (self.key, self.certificates) = (key, certificates) }
+    package init(key: [UInt8], certificates: [UInt8]) {
+        self.key = key
+        self.certificates = certificates
+    }
 
     func install(in context: OpaquePointer) throws(TransportError) {
         let chain = try Certificate.parseAll(in: certificates)

@@ -19,7 +19,8 @@ final class TLSTransport: Transport {
 
     init(_ context: TLSContext) throws(TransportError) {
         guard let ssl = SSL_new(context.pointer) else { throw .openSSL("cannot set up TLS for this connection") }
-        (self.context, self.ssl) = (context, ssl)
+        self.context = context
+        self.ssl = ssl
         guard let method = Self.bioMethod, let bio = BIO_new(method) else { throw .openSSL("cannot set up TLS for this connection") }
         BIO_set_data(bio, Unmanaged.passUnretained(self).toOpaque())
         BIO_set_init(bio, 1)
@@ -186,7 +187,8 @@ final class TLSTransport: Transport {
         session?.pointee = nil
         guard let this = transport(of: ssl) else { return 0 }
         // OpenSSL calls this callback for each key that the peer offers, until one is usable. Discard the result of any earlier call.
-        (this.isPeerClusterNode, this.preSharedKey) = (false, nil)
+        this.isPeerClusterNode = false
+        this.preSharedKey = nil
         let wanted = UnsafeBufferPointer(start: identity, count: count)
         guard let key = this.context.preSharedKeys.first(where: { $0.pskIdentity.elementsEqual(wanted) }) else { return 1 }
         session?.pointee = TLSTransport.makePSKSession(ssl, key)

@@ -141,7 +141,8 @@ package struct ApplyPlanner: Sendable {
 
     private mutating func beginStep(_ header: EventHeader, _ first: GTIDEvent, _ rows: ChangedRows, send: (UnsafeRawBufferPointer) -> Void) {
         if first.isDDL || header.timestamp / Self.limitLifetimeSeconds > limitsResetAt {
-            (rowLimits, limitsResetAt) = ([:], header.timestamp / Self.limitLifetimeSeconds)
+            rowLimits = [:]
+            limitsResetAt = header.timestamp / Self.limitLifetimeSeconds
         }
         defer { self.lastSent = first.gtid }
         let mustLog = !options.omitsBinlog || !first.changesOnlyTransactionalRows || rows.mayBeMixed
@@ -149,7 +150,8 @@ package struct ApplyPlanner: Sendable {
         // After a reconnect, the applier may still have logging off.
         let isUncertain = options.omitsBinlog && (isLogging == nil || !mustLog && stepsSinceSwitch > Self.stepsPerSwitch)
         guard let lastSent, isUncertain || mustLog != isLogging ?? true else { return }
-        (isLogging, stepsSinceSwitch) = (mustLog, 0)
+        isLogging = mustLog
+        stepsSinceSwitch = 0
         // A replica accepts a statement only after a GTID. Repeating the previous one leaves its position unchanged.
         SyntheticEvent.gtid(lastSent, flags: GTIDEvent.standaloneFlag, timestamp: header.timestamp, checksum: checksum).withUnsafeBytes(send)
         SyntheticEvent.query("SET sql_log_bin=\(mustLog ? 1 : 0)", timestamp: header.timestamp, serverID: header.serverID, checksum: checksum)

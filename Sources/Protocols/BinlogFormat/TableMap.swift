@@ -6,7 +6,10 @@ package struct TableMap {
         package let database: String
         package let table: String
 
-        package init(database: String, table: String) { (self.database, self.table) = (database, table) }
+        package init(database: String, table: String) {
+            self.database = database
+            self.table = table
+        }
     }
 
     /// The size of a column's value in a row image.
@@ -33,7 +36,8 @@ package struct TableMap {
             return String(decoding: event[(offset + 1)..<(offset + 1 + Int(event[offset]))], as: UTF8.self)
         }
         guard let database = readName(), let table = readName() else { return nil }
-        (name, columnsOffset) = (Name(database: database, table: table), offset)
+        name = Name(database: database, table: table)
+        columnsOffset = offset
     }
 
     /// Reads the table ID of a table map or a row event.

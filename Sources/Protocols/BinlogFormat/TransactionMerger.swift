@@ -28,7 +28,11 @@ struct TransactionMerger {
             let last = body.last, (rowFlags(last) ?? 0) & RowEvent.statementEndFlag != 0
         else { return false }
         for range in body where type(of: range) != .annotateRows { statementEvents.append(range) }
-        (count, lastGTID, endOffset, gtidEvent, commitEvent) = (count + 1, first.gtid, commit.upperBound, gtid, commit)
+        count = count + 1
+        lastGTID = first.gtid
+        endOffset = commit.upperBound
+        gtidEvent = gtid
+        commitEvent = commit
         return true
     }
 

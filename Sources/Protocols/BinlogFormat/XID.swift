@@ -10,7 +10,8 @@ package struct XID: Hashable, Sendable, CustomStringConvertible {
             guard index < pieces.count else { return "" }
             return sql.hasPrefix("X") ? pieces[index].lowercased() : Self.hexadecimal(pieces[index].utf8)
         }
-        (global, branch) = (parts[0], parts[1])
+        global = parts[0]
+        branch = parts[1]
     }
 
     /// Reads the identifier from the GTID event of an XA group. Returns nil if the event has none.

@@ -3,7 +3,10 @@ package struct HTTPParseError: Error, Equatable {
     package let status: HTTPStatus
     package let explanation: String
 
-    init(_ status: HTTPStatus, _ explanation: String) { (self.status, self.explanation) = (status, explanation) }
+    init(_ status: HTTPStatus, _ explanation: String) {
+        self.status = status
+        self.explanation = explanation
+    }
 }
 
 /// Parses a connection's bytes into requests, and rejects anything that a proxy in front could parse differently. Source: RFC 9112.
@@ -32,7 +35,8 @@ package struct HTTPReader {
         }
         guard case (var request, let count)? = requestAwaitingBody, unreadInput.count >= count else { return nil }
         request.body = Array(unreadInput.prefix(count))
-        (unreadInput, requestAwaitingBody) = (unreadInput.dropFirst(count), nil)
+        unreadInput = unreadInput.dropFirst(count)
+        requestAwaitingBody = nil
         return request
     }
 
@@ -43,7 +47,8 @@ package struct HTTPReader {
         if let first = room.first, !(0x41...0x5a).contains(first) { throw Self.notHTTPError }
         for end in room.indices.dropFirst(searchedBytes) where room[end] == .lineFeed {
             guard room[..<end].withoutTrailingCR.last == .lineFeed else { continue }
-            (unreadInput, searchedBytes) = (unreadInput[(end + 1)...], 0)
+            unreadInput = unreadInput[(end + 1)...]
+            searchedBytes = 0
             return room[..<end].withoutTrailingCR.split(separator: .lineFeed, maxSplits: Self.headersMax + 1).map(\.withoutTrailingCR)
         }
         searchedBytes = room.count
@@ -115,7 +120,8 @@ package struct HTTPReader {
                 guard rest.count >= 2, let value = UInt8(rest.prefix(2).text, radix: 16) else {
                     throw HTTPParseError(.badRequest, "a % in the query is not followed by two hexadecimal digits")
                 }
-                (byte, rest) = (value, rest.dropFirst(2))
+                byte = value
+                rest = rest.dropFirst(2)
             }
             bytes.append(byte)
         }

@@ -37,7 +37,8 @@ package struct HTTPRequest: Equatable, Sendable {
         var (bytes, held, bits) = ([UInt8](), 0, 0)
         for digit in text.prefix(while: { $0 != UInt8(ascii: "=") }) {
             guard let value = base64Digits.firstIndex(of: digit) else { return nil }
-            (held, bits) = ((held << 6 | value) & 0xffff, bits + 6)
+            held = (held << 6 | value) & 0xffff
+            bits = bits + 6
             guard bits >= 8 else { continue }
             bits -= 8
             bytes.append(UInt8(truncatingIfNeeded: held >> bits))

@@ -22,7 +22,8 @@ package struct HTTPResponse: Sendable {
 
     /// - Parameter body: the complete body, or nil if the body is streamed until the connection closes.
     package init(_ status: HTTPStatus, type: String, body: [UInt8]?) {
-        (self.status, self.body) = (status, body)
+        self.status = status
+        self.body = body
         headers = ["Content-Type: \(type)", "Cache-Control: no-store", "X-Content-Type-Options: nosniff"]
     }
 

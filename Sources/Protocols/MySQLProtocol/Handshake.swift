@@ -21,8 +21,12 @@ package struct Greeting: Sendable {
         status: ServerStatus = .autocommit
     ) {
         precondition(salt.count == Self.saltBytes && !salt.contains(0), "a salt is \(Self.saltBytes) bytes, none of them zero")
-        (self.serverVersion, self.connectionID, self.salt) = (serverVersion, connectionID, salt)
-        (self.capabilities, self.collation, self.status) = (capabilities, collation, status)
+        self.serverVersion = serverVersion
+        self.connectionID = connectionID
+        self.salt = salt
+        self.capabilities = capabilities
+        self.collation = collation
+        self.status = status
     }
 
     package var payload: [UInt8] {
@@ -50,7 +54,10 @@ package struct AuthSwitch: Sendable, Equatable {
     package var plugin: String
     package var data: [UInt8]
 
-    package init(plugin: String, data: [UInt8]) { (self.plugin, self.data) = (plugin, data) }
+    package init(plugin: String, data: [UInt8]) {
+        self.plugin = plugin
+        self.data = data
+    }
 
     /// Returns nil if `payload` is a different kind of packet.
     package init?(payload: UnsafeRawBufferPointer) {
@@ -83,7 +90,10 @@ package struct HandshakeResponse: Sendable, Equatable {
     /// Whether the packet is only an SSLRequest. The full response then follows over TLS.
     package private(set) var isSSLRequest = false
 
-    package init(capabilities: Capabilities, user: [UInt8]) { (self.capabilities, self.user) = (capabilities, user) }
+    package init(capabilities: Capabilities, user: [UInt8]) {
+        self.capabilities = capabilities
+        self.user = user
+    }
 
     package init(payload: UnsafeRawBufferPointer) throws(TruncatedPayloadError) {
         var reader = PayloadReader(payload)
@@ -97,7 +107,8 @@ package struct HandshakeResponse: Sendable, Equatable {
         let isMariaDB = low & UInt32(Capabilities.longPassword.rawValue) == 0
         capabilities = Capabilities(rawValue: UInt64(low) | (isMariaDB ? UInt64(high) << 32 : 0))
         guard !reader.unreadBytes.isEmpty || !capabilities.contains(.tls) else {
-            (user, isSSLRequest) = ([], true)
+            user = []
+            isSSLRequest = true
             return
         }
         user = [UInt8](try reader.nulTerminated())

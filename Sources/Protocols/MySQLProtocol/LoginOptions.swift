@@ -12,7 +12,9 @@ package struct LoginOptions: Hashable, Sendable {
     package var sqlMode: String?
 
     package init(countsFoundRows: Bool = false, sendsFiles: Bool = false, collation: String? = nil) {
-        (self.countsFoundRows, self.allowsLocalInfile, self.collation) = (countsFoundRows, sendsFiles, collation)
+        self.countsFoundRows = countsFoundRows
+        self.allowsLocalInfile = sendsFiles
+        self.collation = collation
     }
 
     package var isAllDefaults: Bool { !countsFoundRows && !allowsLocalInfile && collation == nil && sqlMode == nil && !ignoresSpace }

@@ -28,7 +28,10 @@ package struct PayloadChunk {
     package let isFirst, isLast: Bool
 
     package init(bytes: UnsafeRawBufferPointer, packetBytes: Int?, isFirst: Bool, isLast: Bool) {
-        (self.bytes, self.packetBytes, self.isFirst, self.isLast) = (bytes, packetBytes, isFirst, isLast)
+        self.bytes = bytes
+        self.packetBytes = packetBytes
+        self.isFirst = isFirst
+        self.isLast = isLast
     }
 }
 
@@ -66,7 +69,10 @@ package struct PacketReader: Sendable {
 
     /// Removes and returns the bytes that were received but not yet delivered.
     package mutating func drainRemainingBytes() -> [UInt8] {
-        defer { (buffer, readOffset) = ([], 0) }
+        defer {
+            buffer = []
+            readOffset = 0
+        }
         return Array(buffer[readOffset...])
     }
 

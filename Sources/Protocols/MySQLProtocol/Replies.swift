@@ -56,7 +56,11 @@ package struct ERRPacket: Sendable, Equatable, CustomStringConvertible {
         messageBytes = Array(message.utf8)
     }
 
-    package init(code: UInt16, state: String, bytes: [UInt8]) { (self.code, self.sqlState, self.messageBytes) = (code, state, bytes) }
+    package init(code: UInt16, state: String, bytes: [UInt8]) {
+        self.code = code
+        self.sqlState = state
+        self.messageBytes = bytes
+    }
 
     /// Returns nil if `payload` is a different kind of packet.
     package init?(payload: UnsafeRawBufferPointer) {

@@ -27,7 +27,10 @@ package struct StatementCursor: Sendable, Equatable {
     package let statementID: UInt32
     package let rowsToFetch: UInt32
 
-    package init(statement: UInt32, rows: UInt32) { (self.statementID, self.rowsToFetch) = (statement, rows) }
+    package init(statement: UInt32, rows: UInt32) {
+        self.statementID = statement
+        self.rowsToFetch = rows
+    }
 }
 
 /// The parameters of a prepared statement, in the wire format that follows the statement ID.
@@ -42,7 +45,10 @@ package struct StatementValues: Sendable, Equatable {
         package let parameter: UInt16
         package var bytes: [UInt8]
 
-        package init(parameter: UInt16, bytes: [UInt8]) { (self.parameter, self.bytes) = (parameter, bytes) }
+        package init(parameter: UInt16, bytes: [UInt8]) {
+            self.parameter = parameter
+            self.bytes = bytes
+        }
     }
 
     package let kind: Kind
@@ -56,7 +62,11 @@ package struct StatementValues: Sendable, Equatable {
     package var parsingSettings: ParsingSettings?
 
     package init(_ kind: Kind, payload: [UInt8], long: [LongData] = [], database: [UInt8]? = nil, cursor: UInt32? = nil) {
-        (self.kind, self.payload, self.longData, self.database, self.cursorStatementID) = (kind, payload, long, database, cursor)
+        self.kind = kind
+        self.payload = payload
+        self.longData = long
+        self.database = database
+        self.cursorStatementID = cursor
     }
 
     package var byteCount: Int { longData.reduce(payload.count) { $0 + $1.bytes.count } }

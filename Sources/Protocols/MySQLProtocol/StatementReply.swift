@@ -275,14 +275,19 @@ extension ColumnDefinition {
         // Catalog, schema, table alias, table, column alias, and the original column name, which is empty for an expression.
         for text in ["def", "", "", "", name, ""] { bytes.append(lengthEncoded: Array(text.utf8)) }
         bytes.append(UInt8(Self.fixedFieldsBytes))
-        (charset, length, type, flags, decimals) = (Self.utf8CollationID, 1024, Self.varStringType, 0, 0)
+        charset = Self.utf8CollationID
+        length = 1024
+        type = Self.varStringType
+        flags = 0
+        decimals = 0
         bytes.append(littleEndian: charset)
         bytes.append(littleEndian: length)
         bytes.append(type)
         bytes.append(littleEndian: flags)
         bytes.append(contentsOf: [decimals, 0, 0])
         let end = bytes.count - 2 - Self.fixedFieldsBytes
-        (payload, nameRange) = (bytes, end - name.utf8.count..<end)
+        payload = bytes
+        nameRange = end - name.utf8.count..<end
     }
 
     private static let varStringType: UInt8 = 0xfd

@@ -25,7 +25,9 @@ package struct SessionKill: Equatable, Sendable {
     package let restrictedToUser: String?
 
     package init(_ number: UInt32, isQuery: Bool, by user: String?) {
-        (self.targetConnectionID, self.killsQueryOnly, self.restrictedToUser) = (number, isQuery, user)
+        self.targetConnectionID = number
+        self.killsQueryOnly = isQuery
+        self.restrictedToUser = user
     }
 
     /// The node that the session's client is connected to.

@@ -66,13 +66,27 @@ package enum JSONText {
         let second: ClosedRange<UInt8>
         let length: Int
         switch bytes[offset] {
-        case 0xC2...0xDF: (second, length) = (0x80...0xBF, 2)
-        case 0xE0: (second, length) = (0xA0...0xBF, 3)
-        case 0xE1...0xEC, 0xEE...0xEF: (second, length) = (0x80...0xBF, 3)
-        case 0xED: (second, length) = (0x80...0x9F, 3)
-        case 0xF0: (second, length) = (0x90...0xBF, 4)
-        case 0xF1...0xF3: (second, length) = (0x80...0xBF, 4)
-        case 0xF4: (second, length) = (0x80...0x8F, 4)
+        case 0xC2...0xDF:
+            second = 0x80...0xBF
+            length = 2
+        case 0xE0:
+            second = 0xA0...0xBF
+            length = 3
+        case 0xE1...0xEC, 0xEE...0xEF:
+            second = 0x80...0xBF
+            length = 3
+        case 0xED:
+            second = 0x80...0x9F
+            length = 3
+        case 0xF0:
+            second = 0x90...0xBF
+            length = 4
+        case 0xF1...0xF3:
+            second = 0x80...0xBF
+            length = 4
+        case 0xF4:
+            second = 0x80...0x8F
+            length = 4
         default: return 0
         }
         guard bytes.count - offset >= length, second.contains(bytes[offset + 1]) else { return 0 }

@@ -25,7 +25,10 @@ struct AccountCache {
     func cachedEntries(_ user: String, age: UInt64) -> AccountEntries? { age == self.privilegeGeneration ? entriesByUser[user] : nil }
 
     mutating func store(_ entries: AccountEntries, of user: String, age: UInt64) {
-        if age != self.privilegeGeneration || entriesByUser.count >= Self.usersMax { (entriesByUser, self.privilegeGeneration) = ([:], age) }
+        if age != self.privilegeGeneration || entriesByUser.count >= Self.usersMax {
+            entriesByUser = [:]
+            self.privilegeGeneration = age
+        }
         entriesByUser[user] = entries
     }
 }

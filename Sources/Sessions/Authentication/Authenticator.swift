@@ -25,9 +25,12 @@ package final class Authenticator {
         _ node: NodeView, _ slots: ClientSlots, _ logins: any LoginService, pool: ConnectionPool, lookups: ControlConnection,
         rights: PrivilegeGeneration
     ) {
-        (self.node, self.clientSlots, self.loginService, self.pool, self.lookupConnection, self.privilegeGeneration) = (
-            node, slots, logins, pool, lookups, rights
-        )
+        self.node = node
+        self.clientSlots = slots
+        self.loginService = logins
+        self.pool = pool
+        self.lookupConnection = lookups
+        self.privilegeGeneration = rights
         relayedLogins = RelayedLogins(node.loop)
     }
 

@@ -61,7 +61,10 @@ package final class ClientIdentity {
     private var anonymousSinceMs = EventLoop.nowMs()
 
     package init(_ authenticator: Authenticator, _ peer: any ClientPeer) {
-        (self.authenticator, self.peer, host, remoteAddress) = (authenticator, peer, peer.host, peer.remoteAddress)
+        self.authenticator = authenticator
+        self.peer = peer
+        host = peer.host
+        remoteAddress = peer.remoteAddress
         clientNumber = authenticator.clientSlots.nextClientNumber()
     }
 
@@ -97,18 +100,22 @@ package final class ClientIdentity {
     }
 
     package func disconnected() {
-        (peer, boundConnection) = (nil, nil)
+        peer = nil
+        boundConnection = nil
         if isLoggingIn { LoopActor.post { [logins = authenticator.loginService, clientNumber] in logins.cancelLogin(clientNumber) } }
     }
 
     /// - Parameter mayReturn: whether the client gets its account back if its next login fails.
     package func logOut(mayReturn: Bool = false) {
         formerAccount = mayReturn && isLoggedIn && boundConnection == nil ? account : nil
-        (isLoggedIn, boundConnection) = (false, nil)
+        isLoggedIn = false
+        boundConnection = nil
     }
 
     private func recordLogin(as account: DatabaseAccount) {
-        (self.account, isLoggedIn, isLoggingIn) = (account, true, false)
+        self.account = account
+        isLoggedIn = true
+        isLoggingIn = false
         authenticator.clientSlots.recordLogin(clientNumber)
     }
 
@@ -142,7 +149,10 @@ package final class ClientIdentity {
     /// Logs in with the credentials that a slave forwarded for its client. The forwarded address is trusted only if signed with one of `secrets`.
     package func logIn(_ login: ForwardedLogin, secrets: [[UInt8]], done: @escaping Done) {
         var account = login.account
-        if !login.isSigned(by: secrets) { (account.clientHost, account.negotiatedTLS) = (remoteAddress, nil) }
+        if !login.isSigned(by: secrets) {
+            account.clientHost = remoteAddress
+            account.negotiatedTLS = nil
+        }
         let deadlineMs = loginDeadlineMs
         func attempt() { verifyCredentials(account, deadlineMs: deadlineMs, again: attempt, done) }
         attempt()
@@ -257,7 +267,10 @@ package final class ClientIdentity {
                 done(nil)
             case .failure(.refused(let error)):
                 hasFailedLogin = hasFailedLogin || isWrong
-                if let formerAccount { (account, isLoggedIn) = (formerAccount, true) }
+                if let formerAccount {
+                    account = formerAccount
+                    isLoggedIn = true
+                }
                 node.loop.after(milliseconds: isWrong ? Self.wrongPasswordDelayMs : 0) { done(error.reply) }
             case .failure(let error): done(authenticator.loginError(error))
             }

@@ -13,7 +13,10 @@ package final class ClientSlots: Sendable {
         let evictForHostLimit: LoopCallback
 
         package init(session: UInt64, host: PeerHost, evictForNewClient: LoopCallback, evictForHostLimit: LoopCallback) {
-            (self.clientNumber, self.host, self.evictForNewClient, self.evictForHostLimit) = (session, host, evictForNewClient, evictForHostLimit)
+            self.clientNumber = session
+            self.host = host
+            self.evictForNewClient = evictForNewClient
+            self.evictForHostLimit = evictForHostLimit
         }
     }
 

@@ -54,7 +54,8 @@ package import MariaDBConnector
 
     private func beginCheck() {
         isChecking = true
-        (currentCheckWaiters, nextCheckWaiters) = (nextCheckWaiters, [])
+        currentCheckWaiters = nextCheckWaiters
+        nextCheckWaiters = []
         timer = loop.after(milliseconds: Self.checkTimeoutMs) { [weak self] in self?.checkTimedOut() }
         var flushes: [[String?]] = []
         connection.query(Self.flushCountQuery) { if case .success(let found) = $0 { flushes = found.rows } }
@@ -66,7 +67,8 @@ package import MariaDBConnector
 
     private func finishCheck(_ new: [[String?]]?) {
         loop.cancel(timer)
-        (isChecking, hasCheckTimedOut) = (false, false)
+        isChecking = false
+        hasCheckTimedOut = false
         if new == nil || new != lastChecksums {
             lastChecksums = new
             changeCount += 1

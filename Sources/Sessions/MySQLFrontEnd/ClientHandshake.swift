@@ -15,9 +15,10 @@ final class ClientHandshake: LoginRelay {
     private var isDisconnected = false
 
     init(attributes: [UInt8], _ nativeAnswer: NativePasswordResponse?, sequence: UInt8, send: @escaping ([UInt8], UInt8) -> Void) {
-        (self.connectionAttributes, self.nativePasswordResponse, self.lastClientSequence, self.sendPacket) = (
-            attributes, nativeAnswer, sequence, send
-        )
+        self.connectionAttributes = attributes
+        self.nativePasswordResponse = nativeAnswer
+        self.lastClientSequence = sequence
+        self.sendPacket = send
     }
 
     /// The sequence number of the next packet to the client.

@@ -15,7 +15,10 @@ final class ClientStatement {
     private(set) var longData: [StatementValues.LongData] = []
     private(set) var longDataBytes = 0
 
-    init(id: UInt32, sql: [UInt8]) { (self.id, self.sql) = (id, sql) }
+    init(id: UInt32, sql: [UInt8]) {
+        self.id = id
+        self.sql = sql
+    }
 
     // MARK: Values
 
@@ -71,7 +74,10 @@ final class ClientStatement {
         }
     }
 
-    func discardLongData() { (longData, longDataBytes) = ([], 0) }
+    func discardLongData() {
+        longData = []
+        longDataBytes = 0
+    }
 }
 
 /// One client's prepared statements, by statement ID.
@@ -104,5 +110,8 @@ struct ClientStatements {
         return closed
     }
 
-    mutating func closeAll() { (statements, totalSQLBytes) = ([:], 0) }
+    mutating func closeAll() {
+        statements = [:]
+        totalSQLBytes = 0
+    }
 }

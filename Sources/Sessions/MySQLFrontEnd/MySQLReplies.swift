@@ -60,15 +60,22 @@ final class MySQLReplies: ReplySink {
     /// Begins the current reply if necessary, and returns its encoding. Returns nil if no request is pending.
     private func beginReply() -> ReplyEncoding? {
         guard let shape = pendingEncodings.first else { return nil }
-        if !hasBegunReply { (hasBegunReply, sequence) = (true, shape.firstSequence) }
+        if !hasBegunReply {
+            hasBegunReply = true
+            sequence = shape.firstSequence
+        }
         return shape
     }
 
     private func endReply() {
         sendsRowsDirectly = false
-        (hasBegunReply, isInResultSet, isWithinRow, needsColumnsEOF, heldFirstRow, firstValue, lastNodeError) = (
-            false, false, false, false, nil, [], nil
-        )
+        hasBegunReply = false
+        isInResultSet = false
+        isWithinRow = false
+        needsColumnsEOF = false
+        heldFirstRow = nil
+        firstValue = []
+        lastNodeError = nil
         guard !pendingEncodings.isEmpty else { return }
         if pendingEncodings.removeFirst().closesOnError, compression == nil, capabilities.contains(.compression) {
             compression = CompressedStream(channel)
@@ -131,7 +138,8 @@ final class MySQLReplies: ReplySink {
 
     func columns(_ columns: [ColumnDefinition]) {
         guard let shape = beginReply() else { return }
-        (isInResultSet, sendsRowsDirectly) = (true, false)
+        isInResultSet = true
+        sendsRowsDirectly = false
         // Update the status now, because the EOF packet after the columns may be sent before the database reports its status flags.
         if !capabilities.contains(.deprecateEOF) { status = status(at: ResultEnd()).union(status.intersection(.moreResults)) }
         switch shape.kind {

@@ -24,8 +24,12 @@ final class ReplicaFeed: BinlogRelayOwner {
 
     init?(_ channel: Channel, _ session: ClientSession, _ variables: ReplicaVariables, registration: [UInt8]?, dump: [UInt8]) {
         guard let target = session.binlogTarget else { return nil }
-        (self.channel, self.session, self.target, self.variables) = (channel, session, target, variables)
-        (self.registration, self.dump) = (registration, dump)
+        self.channel = channel
+        self.session = session
+        self.target = target
+        self.variables = variables
+        self.registration = registration
+        self.dump = dump
         // A replica reconnects after a closed connection, whereas an error would stop it.
         session.prepareBinlog { [weak self] in if $0 == nil { self?.startRelay() } else { self?.end(nil) } }
     }

@@ -24,7 +24,11 @@ final class RetainedDump {
     ///   - ended: receives the reason for a failure, or nil at the end of the file.
     init(_ loop: EventLoop, _ events: RetainedEvents, sendsAnnotations: Bool, send: @escaping ([[UInt8]]) -> Bool, ended: @escaping (String?) -> Void)
     {
-        (self.loop, self.events, self.sendsAnnotations, self.send, self.ended) = (loop, events, sendsAnnotations, send, ended)
+        self.loop = loop
+        self.events = events
+        self.sendsAnnotations = sendsAnnotations
+        self.send = send
+        self.ended = ended
     }
 
     func resume() {

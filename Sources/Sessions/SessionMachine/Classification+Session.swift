@@ -11,7 +11,8 @@ extension Classification {
     /// The classification of a request that changes nothing whatever its text is, such as a prepare or a fetch.
     package static let withoutEffects: Classification = {
         var kind = Classification()
-        (kind.classes, kind.statementCount) = (StatementClasses(.read), 1)
+        kind.classes = StatementClasses(.read)
+        kind.statementCount = 1
         return kind
     }()
 

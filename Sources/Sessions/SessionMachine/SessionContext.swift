@@ -26,7 +26,11 @@ package struct SessionContext {
     package var hasResultSet: Bool = false
 
     package init(node: NodeConditions, connection: LocalConnection, applied: Position, lastRequest: UInt64, nowMs: Int) {
-        (self.node, self.connection, self.appliedPosition, self.lastRequestNumber, self.nowMs) = (node, connection, applied, lastRequest, nowMs)
+        self.node = node
+        self.connection = connection
+        self.appliedPosition = applied
+        self.lastRequestNumber = lastRequest
+        self.nowMs = nowMs
     }
 }
 

@@ -255,7 +255,10 @@ package struct SessionMachine {
         }
     }
 
-    package mutating func clientDisconnected() { (phase, request) = (.closed, Request()) }
+    package mutating func clientDisconnected() {
+        phase = .closed
+        request = Request()
+    }
 
     // MARK: Admission
 
@@ -273,7 +276,8 @@ package struct SessionMachine {
     }
 
     private mutating func retryStatement(_ context: SessionContext) -> [Action] {
-        (request.isFirstAttempt, request.modeBeforeSetting) = (false, nil)
+        request.isFirstAttempt = false
+        request.modeBeforeSetting = nil
         return attemptStatement(context)
     }
 
@@ -285,7 +289,9 @@ package struct SessionMachine {
         guard context.nowMs < request.masterWaitDeadlineMs, !node.isStopping, node.hasEverBeenReady,
             !state.isForwarded || node.delaysNewWrites || wasRefusedLocally
         else { return nil }
-        (phase, request.isFirstAttempt, request.modeBeforeSetting) = (.backingOff, false, nil)
+        phase = .backingOff
+        request.isFirstAttempt = false
+        request.modeBeforeSetting = nil
         return [.backOff(milliseconds: Self.backoffMs)]
     }
 
@@ -355,10 +361,13 @@ package struct SessionMachine {
         }
         switch StatementRouter(session: state, consistency: readPolicy.consistency, context: context).route(statement) {
         case .local where context.delaysInserts && statement.classification.rowChange == .insert && request.options.pinnedValues == nil:
-            (phase, request.isFirstAttempt) = (.backingOff, false)
+            phase = .backingOff
+            request.isFirstAttempt = false
             return [.backOff(milliseconds: Self.insertBackoffMs)]
         case .local where context.isThrottling && needsAdmission(statement), .consistentRead where context.isThrottling && needsAdmission(statement):
-            (phase, request.isFirstAttempt, request.isAdmitted) = (.backingOff, false, true)
+            phase = .backingOff
+            request.isFirstAttempt = false
+            request.isAdmitted = true
             return [.awaitAdmission]
         case .local:
             request.mayWrite = context.node.role == .master && statement.classification.writesOrControlsTransaction
@@ -426,7 +435,8 @@ package struct SessionMachine {
     ) -> [Action] {
         let actions = onMaster ? forwardToMaster(query, context) : runLocally(query, context)
         guard case .execute(var execution)? = actions.last else { return actions }
-        (execution.capturesResult, phase) = (true, .evaluating(query, execution.location, evaluation, for: statement))
+        execution.capturesResult = true
+        phase = .evaluating(query, execution.location, evaluation, for: statement)
         return actions.dropLast() + [.execute(execution)]
     }
 
@@ -528,12 +538,14 @@ package struct SessionMachine {
             return reply(.alreadyWritten)
         case .failed(let code):
             if code == nil { state.recordDiagnostics(of: statement, hasResultSet: context.hasResultSet) }
-            (refusal, ending) = (code, .alreadyWritten)
+            refusal = code
+            ending = .alreadyWritten
         case .rejected(let error):
             // The database refused a write as read-only. A retry can help only if this node is master or its role has just changed.
             let mayHaveChanged = context.node.role == .master || context.node.roleChangeCount != state.seenRoleChangeCount
             if mayHaveChanged, let wait = backOff(context, wasRefusedLocally: true) { return wait }
-            (refusal, ending) = (error.code, .error(error))
+            refusal = error.code
+            ending = .error(error)
         case .masterUnreachable, .stateLost, .connectionLost, .commitInDoubt: preconditionFailure("only forwarding ends like this")
         }
         let adjustments = state.recordLocalFailure(statement.classification, refusal: refusal, role: context.node.role)
@@ -554,7 +566,8 @@ package struct SessionMachine {
         // Another attempt would run the write under autocommit.
         case .masterUnreachable where request.movesSnapshot: return loseSnapshot(statement)
         case .masterUnreachable where request.isDivertedRead, .rejected where request.isDivertedRead:
-            (request.isDivertedRead, request.mustReadLocally) = (false, true)
+            request.isDivertedRead = false
+            request.mustReadLocally = true
             return retryStatement(context)
         case .masterUnreachable:
             // A view can hide a write in a query.
@@ -602,7 +615,8 @@ package struct SessionMachine {
     }
 
     private mutating func reply(_ reply: Reply) -> [Action] {
-        (phase, request) = (.idle, Request())
+        phase = .idle
+        request = Request()
         return [.reply(reply)]
     }
 }

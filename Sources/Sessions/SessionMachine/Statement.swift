@@ -9,7 +9,9 @@ package final class Statement: Sendable {
     package let form: StatementForm
 
     package init(_ sql: [UInt8], _ kind: Classification, form: StatementForm = .text) {
-        (self.sql, self.classification, self.form) = (sql, kind, form)
+        self.sql = sql
+        self.classification = kind
+        self.form = form
     }
 
     package static let autocommitOffSQL: [UInt8] = Array("SET autocommit=0".utf8)
@@ -96,5 +98,8 @@ package struct GateVerdict {
     /// The result under the lexical mode that the session has on the master. Nil unless that mode differs from the local one.
     package var resultInMasterMode: Result<Statement, ReplyError>?
 
-    package init(_ statement: Statement?, refusal: ReplyError? = nil) { (self.statement, self.refusal) = (statement, refusal) }
+    package init(_ statement: Statement?, refusal: ReplyError? = nil) {
+        self.statement = statement
+        self.refusal = refusal
+    }
 }

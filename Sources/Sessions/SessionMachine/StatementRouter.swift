@@ -37,14 +37,20 @@ struct StatementRouter {
     private let context: SessionContext
 
     init(session: borrowing SessionState, consistency: ReadConsistency, context: SessionContext) {
-        (localPins, hasWrittenLocally) = (session.local.pins, session.local.hasWritten)
-        (isForwarded, lastRanOnMaster, isHeldForSwitchover) = (session.isForwarded, session.lastRanOnMaster, session.isHeldForSwitchover)
+        localPins = session.local.pins
+        hasWrittenLocally = session.local.hasWritten
+        isForwarded = session.isForwarded
+        lastRanOnMaster = session.lastRanOnMaster
+        isHeldForSwitchover = session.isHeldForSwitchover
         isPinnedToMaster = session.forwarding.session.isPinnedToMaster
         mayHaveLastValuesOnMaster = session.forwarding.session.mayHaveLastValues
-        (isBoundToMaster, snapshotPlacement, settings) = (session.isBoundToMaster, session.snapshotPlacement, session.forwarding.session.settings)
+        isBoundToMaster = session.isBoundToMaster
+        snapshotPlacement = session.snapshotPlacement
+        settings = session.forwarding.session.settings
         canRecordSetting = session.forwarding.session.settings.hasRoom
         hasLocalCounts = !session.lastRanOnMaster && session.local.hasRunStatement
-        (self.consistency, self.context) = (consistency, context)
+        self.consistency = consistency
+        self.context = context
     }
 
     func route(_ statement: Statement) -> Route {

@@ -46,7 +46,9 @@ package final class ClientSession: IterationEndWork {
     private var variableCarrier: UserVariableCarrier?
 
     init(_ environment: SessionEnvironment, _ client: any FrontEnd, _ replies: any ReplySink, onEnd: @escaping (UInt64) -> Void) {
-        (self.client, self.onEnd, pipeline) = (client, onEnd, RequestPipeline(environment))
+        self.client = client
+        self.onEnd = onEnd
+        pipeline = RequestPipeline(environment)
         scope = SessionScope(environment, ClientIdentity(environment.authenticator, client), MeasuredReplies(replies))
         statementDriver = StatementDriver(scope)
         statementDriver.pipeline = self
@@ -147,7 +149,9 @@ package final class ClientSession: IterationEndWork {
         }
         answer(ForwardingGreeting.acceptanceReply(environment.node))
         let replies = ForwardedReplies(channel)
-        (forwardingSlave, slaveReplies, scope.replies.clientSink) = (slave, replies, replies)
+        forwardingSlave = slave
+        slaveReplies = replies
+        scope.replies.clientSink = replies
         scope.state.becameForwarded()
         return true
     }
@@ -243,7 +247,8 @@ package final class ClientSession: IterationEndWork {
             }
             answer([])
         case .runOptions(let options):
-            (statementDriver.nextOptions, scope.isReplaying) = (options, options.pinnedValues != nil)
+            statementDriver.nextOptions = options
+            scope.isReplaying = options.pinnedValues != nil
             unansweredRequestCount = 0
         case .closeCursor(let statement): statementDriver.closeCursor(statement)
         case .commitID(let id): statementDriver.storeCommitID(id)
@@ -397,11 +402,15 @@ extension ClientSession: StatementPipeline {
     func requestAnswered() {
         scope.replies.statementEnded(scope, isAnswered: true)
         slaveReplies?.send(makeReport())
-        if scope.isReplaying { (scope.isReplaying, statementDriver.nextOptions) = (false, RunOptions()) }
+        if scope.isReplaying {
+            scope.isReplaying = false
+            statementDriver.nextOptions = RunOptions()
+        }
         unansweredRequestCount = max(0, unansweredRequestCount - 1)
         guard unansweredRequestCount == 0 else { return }
         pipeline.allBegunRequestsAnswered(unreadBytes: client?.unreadBytes ?? 0)
-        (isVerifying, lastActiveAtMs) = (false, EventLoop.nowMs())
+        isVerifying = false
+        lastActiveAtMs = EventLoop.nowMs()
         if environment.pool.hasSlotShortage, canGiveUpConnection {
             // The pool asked for connections while this session was busy, and may have no reason to ask again.
             environment.loop.after(milliseconds: Self.reclaimDelayMs) { [pool = environment.pool] in pool.onSlotShortage?() }
@@ -417,7 +426,8 @@ extension ClientSession: StatementPipeline {
     }
 
     func replayEnded() {
-        (unansweredRequestCount, scope.isReplaying) = (0, false)
+        unansweredRequestCount = 0
+        scope.isReplaying = false
         environment.loop.runAtIterationEnd(self)
     }
 

@@ -27,7 +27,8 @@ struct SessionGate {
                 ?? (kind.namesDefiner && usesSharedPrivateAccount ? kind.replacingRootDefiner(sql) : nil)
                 ?? (kind.refersToEndpoints ? scope.endpoints.substitutingReferences(in: sql, kind) : nil)
         {
-            (sql, reading) = (rewritten, classifyText(rewritten, form, mode))
+            sql = rewritten
+            reading = classifyText(rewritten, form, mode)
         }
         var verdict = GateVerdict((try? reading.get()).map { Statement(sql, $0, form: form) }, refusal: refusal(of: reading))
         if verdict.refusal != nil {

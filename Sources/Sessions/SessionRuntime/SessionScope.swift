@@ -28,7 +28,9 @@ final class SessionScope {
     }
 
     init(_ environment: SessionEnvironment, _ identity: ClientIdentity, _ replies: MeasuredReplies) {
-        (self.environment, self.identity, self.replies) = (environment, identity, replies)
+        self.environment = environment
+        self.identity = identity
+        self.replies = replies
         machine = SessionMachine(roleChanges: environment.node.roleChangeCount)
         number = environment.sharedState.sessions.takeNumber()
     }
@@ -46,7 +48,8 @@ final class SessionScope {
         var endpoints = environment.node.endpoints
         if state.isBoundToMaster, let port = environment.node.masterPortAddress { endpoints = EndpointVariables(host: port.host, port: port.port) }
         guard environment.role == .slave else { return endpoints }
-        (endpoints.hidesReadOnly, endpoints.isSessionReadOnly) = (true, state.runsOnMaster ? nil : state.isReadOnly)
+        endpoints.hidesReadOnly = true
+        endpoints.isSessionReadOnly = state.runsOnMaster ? nil : state.isReadOnly
         return endpoints
     }
 

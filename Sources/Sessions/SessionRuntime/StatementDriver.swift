@@ -52,9 +52,11 @@ final class StatementDriver {
             node: environment.conditions, connection: localExecutor.connectionFacts, applied: environment.appliedPosition.value,
             lastRequest: pipeline?.lastRequestNumber ?? 0,
             nowMs: EventLoop.nowMs())
-        (context.hadConditions, context.hasResultSet) = (scope.replies.hadConditions, scope.replies.hasResultSet)
+        context.hadConditions = scope.replies.hadConditions
+        context.hasResultSet = scope.replies.hasResultSet
         if environment.role == .slave {
-            (context.acknowledgedPosition, context.unixTimeMs) = (environment.sharedState.sessions.acknowledgedPosition, WallClock.unixTimeMs())
+            context.acknowledgedPosition = environment.sharedState.sessions.acknowledgedPosition
+            context.unixTimeMs = WallClock.unixTimeMs()
             context.mayHaveTemporaryIndex = environment.sharedState.mayHaveTemporaryIndex.isSet
         } else {
             if scope.state.isForwarded { context.releasedPosition = environment.appliedPosition.releasedPosition }

@@ -16,7 +16,10 @@ package struct ArchiveReader {
     /// The last transaction that was read completely.
     package private(set) var position: Position
 
-    package init(_ history: History, after position: Position) { (self.history, self.position) = (history, position) }
+    package init(_ history: History, after position: Position) {
+        self.history = history
+        self.position = position
+    }
 
     /// Reads to the history's end, or until `body` returns false for the beginning of a transaction.
     ///
@@ -40,18 +43,26 @@ package struct ArchiveReader {
                 + "what precedes them")
     }
 
-    private mutating func read(_ segment: History.Segment, _ body: (Item) throws(OperationFailure) -> Bool) throws(OperationFailure) -> Bool {
-        var (splitter, tracker, isSkipping, isStopped, reached) = (EventSplitter(), GroupTracker(), false, false, position)
+    private mutating func read(_ segment: History.Segment, _ body: (Item) throws(OperationFailure) -> Bool)
+        throws(OperationFailure) -> Bool
+    {
+        var (splitter, tracker, isSkipping, isStopped, reached) = (
+            EventSplitter(), GroupTracker(), false, false, position
+        )
         defer { position = reached }
         for (index, name) in segment.objectNames.enumerated() where !isStopped {
             let bytes = try history.repository.read("\(history.id)/\(name)")
-            try splitter.feed(index == 0 ? Array(bytes.dropFirst(ArchiveWriter.magic.count)) : bytes) { event throws(OperationFailure) in
+            try splitter.feed(index == 0 ? Array(bytes.dropFirst(ArchiveWriter.magic.count)) : bytes) {
+                event throws(OperationFailure) in
                 guard !isStopped else { return }
                 let step = try tracker.step(event)
                 if step == .formatDescription { return _ = try body(.format(event)) }
                 if case .groupBegan(let gtid) = step {
                     isSkipping = gtid.sequence <= reached.sequence
-                    guard isSkipping ? gtid.sequence < reached.sequence || gtid == reached.gtid : reached.isFollowed(by: gtid) else {
+                    guard
+                        isSkipping
+                            ? gtid.sequence < reached.sequence || gtid == reached.gtid : reached.isFollowed(by: gtid)
+                    else {
                         throw OperationFailure("the object \(name) has \(gtid), which does not continue \(reached)")
                     }
                     // A client can set its session's time to the future.
@@ -66,7 +77,8 @@ package struct ArchiveReader {
             }
         }
         guard isStopped || splitter.isBetweenEvents && tracker.openGroup == nil && reached.gtid == segment.last else {
-            throw OperationFailure("the object \(segment.objectNames.last ?? "") does not have the transactions that its name states")
+            throw OperationFailure(
+                "the object \(segment.objectNames.last ?? "") does not have the transactions that its name states")
         }
         return isStopped
     }

@@ -3,7 +3,8 @@ package import BlockingClient
 package import ClusterModel
 import Digests
 
-/// Cuts committed transactions into segments, and stores them. A segment is a binlog file. After an error, the writer must be replaced.
+/// Cuts committed transactions into segments, and stores them. A segment is a binlog file. After an error, the writer
+/// must be replaced.
 package final class ArchiveWriter {
     static let magic: [UInt8] = [0xFE, 0x62, 0x69, 0x6E]
     private static let partBytes: Int = 8 << 20
@@ -23,10 +24,14 @@ package final class ArchiveWriter {
     /// - Parameter binlogStart: the beginning of one of the server's binlog files, which has its format description.
     package init(_ history: History, binlogStart: [UInt8]) throws(OperationFailure) {
         let format = binlogStart.dropFirst(Self.magic.count).withUnsafeBytes { bytes in
-            EventHeader(bytes).flatMap { try? FormatDescription(event: .init(rebasing: bytes.prefix($0.eventBytes)), checksum: Digests.crc32) }
+            EventHeader(bytes).flatMap {
+                try? FormatDescription(event: .init(rebasing: bytes.prefix($0.eventBytes)), checksum: Digests.crc32)
+            }
         }
         guard let format else { throw .transient("the binlog has no format description yet") }
-        (self.history, last, head) = (history, history.end, Self.magic + format.bytesForResumingReplica(Digests.crc32))
+        self.history = history
+        last = history.end
+        head = Self.magic + format.bytesForResumingReplica(Digests.crc32)
     }
 
     /// - Parameter events: complete events that continue the earlier ones.
@@ -36,12 +41,15 @@ package final class ArchiveWriter {
             switch try tracker.step(event) {
             case .formatDescription, .ignored: return
             case .groupBegan(let gtid):
-                guard last.isFollowed(by: gtid) else { throw OperationFailure("the log continues with \(gtid) after \(last)") }
+                guard last.isFollowed(by: gtid) else {
+                    throw OperationFailure("the log continues with \(gtid) after \(last)")
+                }
                 buffer += event
             case .groupContinued: buffer += event
             case .groupEnded(let gtid):
                 buffer += event
-                (last, boundary) = (Position(gtid), buffer.count)
+                last = Position(gtid)
+                boundary = buffer.count
             }
             guard buffer.count >= Self.partBytes else { return }
             try storeCompleteTransactions()
@@ -50,7 +58,8 @@ package final class ArchiveWriter {
         }
     }
 
-    /// - Parameter currentAt: a time at which the cluster had committed nothing beyond the appended events, if one is known.
+    /// - Parameter currentAt: a time at which the cluster had committed nothing beyond the appended events, if one is
+    ///   known.
     package func flush(currentAt time: Moment?) throws(OperationFailure) {
         try storeCompleteTransactions()
         if let time { history.advance(to: history.end, at: time) }
@@ -73,7 +82,8 @@ package final class ArchiveWriter {
 
     private func store(_ count: Int, end: (last: GTID, time: Moment)?) throws(OperationFailure) {
         if partCount == 0 { upload = String(UInt32.random(in: 1 << 28 ... .max), radix: 16) }
-        let name = History.Segment.objectName(first: history.end.sequence + 1, upload: upload, part: partCount, end: end)
+        let name = History.Segment.objectName(
+            first: history.end.sequence + 1, upload: upload, part: partCount, end: end)
         try history.repository.write("\(history.id)/\(name)", ((partCount == 0 ? head : []) + buffer[..<count])[...])
         buffer.removeFirst(count)
         partCount += 1
@@ -86,14 +96,19 @@ struct EventSplitter {
 
     var isBetweenEvents: Bool { rest.isEmpty }
 
-    mutating func feed(_ bytes: [UInt8], _ body: (UnsafeRawBufferPointer) throws(OperationFailure) -> Void) throws(OperationFailure) {
+    mutating func feed(_ bytes: [UInt8], _ body: (UnsafeRawBufferPointer) throws(OperationFailure) -> Void)
+        throws(OperationFailure)
+    {
         if rest.isEmpty { rest = bytes } else { rest += bytes }
         let used = rest.withUnsafeBytes { all in
             Result { () throws(OperationFailure) -> Int in
                 var offset = 0
-                while let header = EventHeader(.init(rebasing: all[offset...])), header.eventBytes <= all.count - offset {
+                while let header = EventHeader(.init(rebasing: all[offset...])), header.eventBytes <= all.count - offset
+                {
                     let event = UnsafeRawBufferPointer(rebasing: all[offset..<offset + header.eventBytes])
-                    guard verifyChecksum(event: event, Digests.crc32) else { throw OperationFailure("an event of the log has a wrong checksum") }
+                    guard verifyChecksum(event: event, Digests.crc32) else {
+                        throw OperationFailure("an event of the log has a wrong checksum")
+                    }
                     try body(event)
                     offset += header.eventBytes
                 }
@@ -106,6 +121,8 @@ struct EventSplitter {
 
 extension GroupTracker {
     mutating func step(_ event: UnsafeRawBufferPointer) throws(OperationFailure) -> EventStep {
-        do throws(BinlogError) { return try received(event) } catch { throw OperationFailure("the log is damaged: \(error)") }
+        do throws(BinlogError) { return try received(event) } catch {
+            throw OperationFailure("the log is damaged: \(error)")
+        }
     }
 }

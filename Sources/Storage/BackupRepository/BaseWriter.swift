@@ -29,7 +29,9 @@ package final class BaseWriter: @unchecked Sendable {
 
     private func writePart() throws(OperationFailure) {
         try uploads.start { [self, buffer, partCount] () throws(OperationFailure) in
-            storedBytes.add(try history.repository.write(history.partName(partCount, ofBase: name), buffer[...]), ordering: .relaxed)
+            storedBytes.add(
+                try history.repository.write(history.partName(partCount, ofBase: name), buffer[...]), ordering: .relaxed
+            )
         }
         partCount += 1
         buffer = []
@@ -37,7 +39,9 @@ package final class BaseWriter: @unchecked Sendable {
     }
 
     /// - Parameter digest: the sender's hash of the stream.
-    package func finish(at position: Position, digest: [UInt8], serverOptions: [String: String]) throws(OperationFailure) {
+    package func finish(at position: Position, digest: [UInt8], serverOptions: [String: String])
+        throws(OperationFailure)
+    {
         guard digest == hash.digest() else { throw OperationFailure("the stream was damaged on its way") }
         if !buffer.isEmpty { try writePart() }
         try uploads.wait()
@@ -45,7 +49,8 @@ package final class BaseWriter: @unchecked Sendable {
             "position": "\(position)", "time": "\(Moment.now.seconds)", "parts": "\(partCount)", "bytes": "\(bytes)",
             "stored": "\(storedBytes.load(ordering: .relaxed))", "digest": Digests.hex(digest),
         ]
-        try history.repository.write("\(history.id)/base/\(name)/manifest", fields: fields.merging(serverOptions.map { ("--" + $0, $1) }) { $1 })
+        try history.repository.write(
+            "\(history.id)/base/\(name)/manifest", fields: fields.merging(serverOptions.map { ("--" + $0, $1) }) { $1 })
     }
 
     package func discard() {

@@ -1,7 +1,8 @@
 package import BlockingClient
 package import ClusterModel
 
-/// One sequence of transactions without a gap, and its base backups. A restore, a gap or a forced promotion begins a new one.
+/// One sequence of transactions without a gap, and its base backups. A restore, a gap or a forced promotion begins a
+/// new one.
 package struct History: Sendable {
     package struct Base: Sendable {
         package let name: String
@@ -26,10 +27,15 @@ package struct History: Sendable {
         /// Parses the name of a segment's final object.
         init?(name: String) {
             let words = name.split(separator: ".")
-            guard words.count == 6, let first = UInt64(words[0]), first > 0, let part = Int(words[2]), (0..<1_000_000).contains(part),
+            guard words.count == 6, let first = UInt64(words[0]), first > 0, let part = Int(words[2]),
+                (0..<1_000_000).contains(part),
                 let last = GTID(words[3]), let seconds = Int32(words[4]).map(Int.init) ?? UInt32(words[4]).map(Int.init)
             else { return nil }
-            (self.first, upload, partCount, self.last, time) = (first, String(words[1]), part + 1, last, Moment(seconds: seconds))
+            self.first = first
+            upload = String(words[1])
+            partCount = part + 1
+            self.last = last
+            time = Moment(seconds: seconds)
         }
 
         static func objectName(first: UInt64, upload: String, part: Int, end: (last: GTID, time: Moment)?) -> String {
@@ -38,7 +44,9 @@ package struct History: Sendable {
         }
 
         var objectNames: [String] {
-            (0..<partCount).map { Self.objectName(first: first, upload: upload, part: $0, end: $0 == partCount - 1 ? (last, time) : nil) }
+            (0..<partCount).map {
+                Self.objectName(first: first, upload: upload, part: $0, end: $0 == partCount - 1 ? (last, time) : nil)
+            }
         }
     }
 
@@ -65,30 +73,46 @@ package struct History: Sendable {
             }
             return nil
         }
-        (self.repository, self.id, start) = (repository, id, Position(GTID(fields["start"] ?? "")))
-        (end, endTime) = (Position(GTID(fields["end"] ?? "")), Moment(seconds: Int(fields["time"] ?? "") ?? 0))
+        self.repository = repository
+        self.id = id
+        start = Position(GTID(fields["start"] ?? ""))
+        end = Position(GTID(fields["end"] ?? ""))
+        endTime = Moment(seconds: Int(fields["time"] ?? "") ?? 0)
         // The state is written less often than segments. It reveals the loss of the newest ones.
         for directory in try repository.list("\(id)/log").reversed() {
-            guard let newest = try segments(in: directory).max(by: { $0.last.sequence < $1.last.sequence }) else { continue }
+            guard let newest = try segments(in: directory).max(by: { $0.last.sequence < $1.last.sequence }) else {
+                continue
+            }
             end = max(end, Position(newest.last))
             break
         }
     }
 
     package init(creating id: String, in repository: Repository, after start: Position) throws(OperationFailure) {
-        (self.repository, self.id, self.start, end, endTime) = (repository, id, start, start, .now)
+        self.repository = repository
+        self.id = id
+        self.start = start
+        end = start
+        endTime = .now
         try repository.write("\(id)/start.zst", fields: ["start": "\(start)"])
         try writeState()
     }
 
-    package mutating func advance(to position: Position, at time: Moment) { (end, endTime) = (position, time) }
-
-    package func writeState() throws(OperationFailure) {
-        try repository.write("\(id)/state.zst", fields: ["start": "\(start)", "end": "\(end)", "time": "\(endTime.seconds)"])
+    package mutating func advance(to position: Position, at time: Moment) {
+        end = position
+        endTime = time
     }
 
-    /// Whether the store still has this history with its beginning. It has not if it was emptied, or if a share was mounted over it.
-    package func isStored() throws(OperationFailure) -> Bool { try repository.fields("\(id)/start.zst")?["start"] == "\(start)" }
+    package func writeState() throws(OperationFailure) {
+        try repository.write(
+            "\(id)/state.zst", fields: ["start": "\(start)", "end": "\(end)", "time": "\(endTime.seconds)"])
+    }
+
+    /// Whether the store still has this history with its beginning. It has not if it was emptied, or if a share was
+    /// mounted over it.
+    package func isStored() throws(OperationFailure) -> Bool {
+        try repository.fields("\(id)/start.zst")?["start"] == "\(start)"
+    }
 
     // MARK: Base backups and drills
 
@@ -104,24 +128,31 @@ package struct History: Sendable {
             guard let fields = found else { return nil }
             func number(_ key: String) -> Int { max(0, Int(fields[key] ?? "") ?? 0) }
             return Base(
-                name: name, position: Position(GTID(fields["position"] ?? "")), time: Moment(seconds: number("time")), partCount: number("parts"),
+                name: name, position: Position(GTID(fields["position"] ?? "")), time: Moment(seconds: number("time")),
+                partCount: number("parts"),
                 bytes: number("bytes"), storedBytes: number("stored"), digest: fields["digest"] ?? "",
                 serverOptions: fields.filter { $0.key.hasPrefix("--") }.sorted(by: <).map { "\($0)=\($1)" })
         }.compactMap(\.self).sorted { $0.position.sequence < $1.position.sequence }
     }
 
     /// Returns the times of the base backups in ascending order, without those from a clock that was ahead.
-    package func baseTimes() throws(OperationFailure) -> [Moment] { try bases().filter { !$0.isFromFuture }.map(\.time).sorted() }
+    package func baseTimes() throws(OperationFailure) -> [Moment] {
+        try bases().filter { !$0.isFromFuture }.map(\.time).sorted()
+    }
 
     func partName(_ index: Int, ofBase name: String) -> String { "\(id)/base/\(name)/\(padded(index, 8)).zst" }
-    package func readPart(_ index: Int, of base: Base) throws(OperationFailure) -> [UInt8] { try repository.read(partName(index, ofBase: base.name)) }
+    package func readPart(_ index: Int, of base: Base) throws(OperationFailure) -> [UInt8] {
+        try repository.read(partName(index, ofBase: base.name))
+    }
 
     /// A record that cannot be read counts as none, so the next drill replaces it.
     package func lastDrill() -> Moment? {
         (try? repository.fields("\(id)/drill.zst")).flatMap { Int($0["time"] ?? "") }.map(Moment.init(seconds:))
     }
 
-    package func recordDrill() throws(OperationFailure) { try repository.write("\(id)/drill.zst", fields: ["time": "\(Moment.now.seconds)"]) }
+    package func recordDrill() throws(OperationFailure) {
+        try repository.write("\(id)/drill.zst", fields: ["time": "\(Moment.now.seconds)"])
+    }
 
     // MARK: The archive
 
@@ -129,13 +160,19 @@ package struct History: Sendable {
         try repository.list("\(id)/log/\(directory)").compactMap(Segment.init)
     }
 
-    /// Visits the segments that reach beyond a sequence number, in the order of their first transactions, until `body` returns false.
-    package func forEachSegment(after sequence: UInt64, _ body: (Segment) throws(OperationFailure) -> Bool) throws(OperationFailure) {
+    /// Visits the segments that reach beyond a sequence number, in the order of their first transactions, until `body`
+    /// returns false.
+    package func forEachSegment(after sequence: UInt64, _ body: (Segment) throws(OperationFailure) -> Bool)
+        throws(OperationFailure)
+    {
         let directories = try repository.list("\(id)/log")
         // A segment can reach from one directory into later ones, and a former master's can overlap it.
-        let first = max(0, (directories.lastIndex { UInt64($0) ?? .max <= sequence / Self.sequencesPerDirectory } ?? 0) - 2)
+        let first = max(
+            0, (directories.lastIndex { UInt64($0) ?? .max <= sequence / Self.sequencesPerDirectory } ?? 0) - 2)
         for directory in directories.dropFirst(first) {
-            for segment in try segments(in: directory) where segment.last.sequence > sequence { guard try body(segment) else { return } }
+            for segment in try segments(in: directory) where segment.last.sequence > sequence {
+                guard try body(segment) else { return }
+            }
         }
     }
 
@@ -149,14 +186,19 @@ package struct History: Sendable {
         let start = all.indices.reversed().filter { all[$0].time <= cutoff }.max { all[$0].time < all[$1].time } ?? 0
         let kept = all.dropFirst(min(start, all.firstIndex { $0.time > cutoff && !$0.isFromFuture } ?? start))
         // A directory without a manifest is an interrupted backup, unless it is newer than every complete one.
-        let unwanted = try repository.list("\(id)/base").filter { name in name < newest.name || all.contains { $0.name == name } }
+        let unwanted = try repository.list("\(id)/base").filter { name in
+            name < newest.name || all.contains { $0.name == name }
+        }
         for name in unwanted where !kept.contains(where: { $0.name == name }) { try removeBase(name) }
         let needed = kept.map(\.position.sequence).min() ?? 0
-        for directory in try repository.list("\(id)/log") where UInt64(directory) ?? .max <= needed / Self.sequencesPerDirectory {
+        for directory in try repository.list("\(id)/log")
+        where UInt64(directory) ?? .max <= needed / Self.sequencesPerDirectory {
             for segment in try segments(in: directory) where segment.last.sequence <= needed {
                 for name in segment.objectNames { try repository.remove("\(id)/\(name)") }
             }
-            if UInt64(directory) ?? .max < needed / Self.sequencesPerDirectory { try repository.remove("\(id)/log/\(directory)") }
+            if UInt64(directory) ?? .max < needed / Self.sequencesPerDirectory {
+                try repository.remove("\(id)/log/\(directory)")
+            }
         }
     }
 

@@ -6,7 +6,9 @@ import StatementGate
 
 /// Finds changes in the archive.
 package struct LogSearch: Sendable {
-    private static let rowKinds: [EventType: String] = [.writeRowsV1: "insert", .updateRowsV1: "update", .deleteRowsV1: "delete"]
+    private static let rowKinds: [EventType: String] = [
+        .writeRowsV1: "insert", .updateRowsV1: "update", .deleteRowsV1: "delete",
+    ]
 
     private let table: String?
     private let kind: String?
@@ -45,7 +47,8 @@ package struct LogSearch: Sendable {
             return first == nil
         }
         guard let first else { return [] }
-        var reader = ArchiveReader(history, after: Position(first > 1 ? GTID(domain: 0, server: 0, sequence: first - 1) : nil))
+        var reader = ArchiveReader(
+            history, after: Position(first > 1 ? GTID(domain: 0, server: 0, sequence: first - 1) : nil))
         var found: [LoggedChange] = []
         var counts: [Change: Int] = [:]
         var maps: [UInt64: TableMap] = [:]
@@ -54,13 +57,15 @@ package struct LogSearch: Sendable {
             switch item {
             case .format: break
             case .begin(_, let committed): (counts, maps, time) = ([:], [:], committed)
-            case .event(let event): if let (change, rows) = change(in: event, &maps), matches(change) { counts[change, default: 0] += rows }
+            case .event(let event):
+                if let (change, rows) = change(in: event, &maps), matches(change) { counts[change, default: 0] += rows }
             case .end(let gtid):
                 guard time >= since else { break }
                 for (change, rows) in counts.sorted(by: { ($0.key.table, $0.key.kind) < ($1.key.table, $1.key.kind) }) {
                     found.append(
                         LoggedChange(
-                            time: time.text, gtid: "\(gtid)", table: change.table, kind: change.kind, rowCount: change.isDDL ? nil : rows,
+                            time: time.text, gtid: "\(gtid)", table: change.table, kind: change.kind,
+                            rowCount: change.isDDL ? nil : rows,
                             history: label))
                 }
                 if found.count > 2 * limit { found.removeFirst(found.count - limit) }
@@ -74,8 +79,11 @@ package struct LogSearch: Sendable {
         // The server may ignore the case of names.
         let names = change.table.lowercased().split(separator: ", ")
         // Dropping a database drops its tables.
-        let hasTable = table.map { wanted in names.contains { $0 == wanted || $0.hasSuffix(".*") && wanted.hasPrefix($0.dropLast()) } }
-        return (hasTable ?? !change.table.hasPrefix("ddbnode.")) && (kind == nil || kind == change.kind || kind == "ddl" && change.isDDL)
+        let hasTable = table.map { wanted in
+            names.contains { $0 == wanted || $0.hasSuffix(".*") && wanted.hasPrefix($0.dropLast()) }
+        }
+        return (hasTable ?? !change.table.hasPrefix("ddbnode."))
+            && (kind == nil || kind == change.kind || kind == "ddl" && change.isDDL)
     }
 
     /// Returns an event's change and its number of rows.
@@ -88,7 +96,10 @@ package struct LogSearch: Sendable {
             maps[id]?.readColumns(event)
         }
         guard let kind = Self.rowKinds[type], let map = maps[id] else { return nil }
-        return (Change(table: "\(map.name.database).\(map.name.table)", kind: kind), map.rowCount(in: event, type: type) ?? 1)
+        return (
+            Change(table: "\(map.name.database).\(map.name.table)", kind: kind),
+            map.rowCount(in: event, type: type) ?? 1
+        )
     }
 
     private static func definitionChange(in event: UnsafeRawBufferPointer) -> Change? {
@@ -99,7 +110,11 @@ package struct LogSearch: Sendable {
 
     /// Returns the names of the tables, and the statement's first word. No other part of it is revealed.
     static func definitionChange(_ statement: LoggedStatement) -> Change? {
-        guard ["create", "alter", "drop", "truncate", "rename", "grant", "revoke"].contains(statement.verb) else { return nil }
-        return Change(table: statement.objects.map { "\($0.database).\($0.table ?? "*")" }.joined(separator: ", "), kind: statement.verb)
+        guard ["create", "alter", "drop", "truncate", "rename", "grant", "revoke"].contains(statement.verb) else {
+            return nil
+        }
+        return Change(
+            table: statement.objects.map { "\($0.database).\($0.table ?? "*")" }.joined(separator: ", "),
+            kind: statement.verb)
     }
 }

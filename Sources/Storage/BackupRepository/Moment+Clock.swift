@@ -7,16 +7,27 @@ extension Moment {
 
     /// Parses ISO 8601 with `T` or a space. Without `Z`, `UTC` or an offset, the time is in this machine's zone.
     package init?(_ text: String) {
-        guard let match = text.wholeMatch(of: /(\d{4})-(\d\d)-(\d\d)[T\x20](\d\d):(\d\d)(?::(\d\d)(?:\.\d+)?)?\x20?(Z|UTC|[+-]\d\d(?::?\d\d)?)?/)
+        guard
+            let match = text.wholeMatch(
+                of: /(\d{4})-(\d\d)-(\d\d)[T\x20](\d\d):(\d\d)(?::(\d\d)(?:\.\d+)?)?\x20?(Z|UTC|[+-]\d\d(?::?\d\d)?)?/)
         else { return nil }
         let numbers = [match.1, match.2, match.3, match.4, match.5, match.6 ?? "0"].map { Int32($0) ?? -1 }
         var parts = tm()
-        (parts.tm_year, parts.tm_mon, parts.tm_mday) = (numbers[0] - 1900, numbers[1] - 1, numbers[2])
-        (parts.tm_hour, parts.tm_min, parts.tm_sec, parts.tm_isdst) = (numbers[3], numbers[4], numbers[5], -1)
+        parts.tm_year = numbers[0] - 1900
+        parts.tm_mon = numbers[1] - 1
+        parts.tm_mday = numbers[2]
+        parts.tm_hour = numbers[3]
+        parts.tm_min = numbers[4]
+        parts.tm_sec = numbers[5]
+        parts.tm_isdst = -1
         let digits = (match.7 ?? "").filter(\.isNumber)
-        let offset = ((Int(digits.prefix(2)) ?? 0) * 3600 + (Int(digits.dropFirst(2)) ?? 0) * 60) * (match.7?.first == "-" ? -1 : 1)
+        let offset =
+            ((Int(digits.prefix(2)) ?? 0) * 3600 + (Int(digits.dropFirst(2)) ?? 0) * 60)
+            * (match.7?.first == "-" ? -1 : 1)
         self.init(seconds: match.7 == nil ? mktime(&parts) : timegm(&parts) - offset)
         // Both functions turn a time that does not exist into another one.
-        guard [parts.tm_mon + 1, parts.tm_mday, parts.tm_hour, parts.tm_min, parts.tm_sec] == Array(numbers.dropFirst()) else { return nil }
+        guard
+            [parts.tm_mon + 1, parts.tm_mday, parts.tm_hour, parts.tm_min, parts.tm_sec] == Array(numbers.dropFirst())
+        else { return nil }
     }
 }

@@ -20,7 +20,9 @@ struct DirectoryStore: ObjectStore {
     let root: String
 
     private func failure(_ error: SystemError) -> OperationFailure {
-        OperationFailure("the repository \(root) cannot be used: \(error); check its space, its owner, and the service's ReadWritePaths")
+        OperationFailure(
+            "the repository \(root) cannot be used: \(error); check its space, its owner, and the service's ReadWritePaths"
+        )
     }
 
     func put(_ name: String, _ bytes: [UInt8]) throws(OperationFailure) {
@@ -42,11 +44,15 @@ struct DirectoryStore: ObjectStore {
     }
 
     func get(_ name: String) throws(OperationFailure) -> [UInt8]? {
-        do throws(SystemError) { return try FileIO.readAll(root + "/" + name, bytesMax: objectBytesMax) } catch { throw failure(error) }
+        do throws(SystemError) { return try FileIO.readAll(root + "/" + name, bytesMax: objectBytesMax) } catch {
+            throw failure(error)
+        }
     }
 
     func list(_ directory: String) throws(OperationFailure) -> [String] {
-        do throws(SystemError) { return try FileIO.entryNames(in: root + "/" + directory).filter { !$0.hasPrefix(".") }.sorted() } catch {
+        do throws(SystemError) {
+            return try FileIO.entryNames(in: root + "/" + directory).filter { !$0.hasPrefix(".") }.sorted()
+        } catch {
             guard error.code == ENOENT else { throw failure(error) }
             return []
         }
@@ -56,6 +62,8 @@ struct DirectoryStore: ObjectStore {
         // An interrupted write leaves a hidden file, which would keep its directory from being removed.
         let entries = (try? FileIO.entryNames(in: root + "/" + name)) ?? []
         if entries.allSatisfy({ $0.hasPrefix(".") }) { for entry in entries { unlink("\(root)/\(name)/\(entry)") } }
-        guard Glibc.remove(root + "/" + name) == 0 || [ENOENT, ENOTEMPTY].contains(errno) else { throw failure(SystemError("remove \(name)")) }
+        guard Glibc.remove(root + "/" + name) == 0 || [ENOENT, ENOTEMPTY].contains(errno) else {
+            throw failure(SystemError("remove \(name)"))
+        }
     }
 }

@@ -3,7 +3,8 @@ import CZstd
 import Digests
 package import NodeConfig
 
-/// A cluster's backups in a store. It compresses and encrypts objects. `Docs/Internals/Formats.md` describes the format.
+/// A cluster's backups in a store. It compresses and encrypts objects. `Docs/Internals/Formats.md` describes the
+/// format.
 package struct Repository: Sendable {
     private static let headerName: String = "ddbnode-repository"
     private static let format: String = "1"
@@ -17,40 +18,53 @@ package struct Repository: Sendable {
     private let store: any ObjectStore
     private let cipher: AuthenticatedCipher?
 
-    /// - Parameter creatingFor: the cluster for which an empty repository is initialized. Without it, an empty repository is an error.
-    package init(_ settings: BackupSettings, creatingFor cluster: (name: String, id: String)? = nil) throws(OperationFailure) {
+    /// - Parameter creatingFor: the cluster for which an empty repository is initialized. Without it, an empty
+    ///   repository is an error.
+    package init(_ settings: BackupSettings, creatingFor cluster: (name: String, id: String)? = nil)
+        throws(OperationFailure)
+    {
         let location = settings.repository ?? ""
-        let store: any ObjectStore = location.hasPrefix("s3://") ? try S3Store(location, settings) : DirectoryStore(root: location)
+        let store: any ObjectStore =
+            location.hasPrefix("s3://") ? try S3Store(location, settings) : DirectoryStore(root: location)
         try self.init(store, location: location, key: try settings.keyFile.map(Self.readSecret), creatingFor: cluster)
     }
 
-    init(_ store: any ObjectStore, location: String, key: [UInt8]?, creatingFor cluster: (name: String, id: String)?) throws(OperationFailure) {
+    init(_ store: any ObjectStore, location: String, key: [UInt8]?, creatingFor cluster: (name: String, id: String)?)
+        throws(OperationFailure)
+    {
         func derived(_ purpose: String, _ id: String) -> [UInt8]? {
             key.map { Digests.hmacSHA256(key: $0, Array("ddbnode backup \(purpose) \(id)".utf8)) }
         }
-        if let key, key.count < 16 { throw OperationFailure("the backup key must have at least 16 bytes; create one with openssl rand -hex 32") }
+        if let key, key.count < 16 {
+            throw OperationFailure("the backup key must have at least 16 bytes; create one with openssl rand -hex 32")
+        }
         if let cluster, try store.get(Self.headerName) == nil {
             let fields = [
-                "format": Self.format, "cluster": cluster.name, "id": cluster.id, "key": derived("check", cluster.id).map(Digests.hex) ?? "none",
+                "format": Self.format, "cluster": cluster.name, "id": cluster.id,
+                "key": derived("check", cluster.id).map(Digests.hex) ?? "none",
             ]
             try store.put(Self.headerName, Self.encode(fields))
         }
         guard let header = try store.get(Self.headerName).map(Self.decode) else {
             throw OperationFailure("\(location) is not a backup repository: it has no object \(Self.headerName)")
         }
-        guard header["format"] == Self.format, let id = header["id"], let name = header["cluster"], !name.contains("/"), let check = header["key"]
+        guard header["format"] == Self.format, let id = header["id"], let name = header["cluster"], !name.contains("/"),
+            let check = header["key"]
         else {
             throw OperationFailure("\(Self.headerName) in \(location) is damaged, or has the format of a later release")
         }
         guard check == derived("check", id).map(Digests.hex) ?? "none" else {
             let reason =
                 check == "none"
-                ? "is not encrypted; give no key, or use a new repository" : key == nil ? "is encrypted; give its key file" : "has another key"
+                ? "is not encrypted; give no key, or use a new repository"
+                : key == nil ? "is encrypted; give its key file" : "has another key"
             throw OperationFailure("the repository \(location) \(reason)")
         }
-        (self.store, self.location, clusterID, clusterName, cipher) = (
-            store, location, id, "cluster-" + name, derived("key", "1").map(AuthenticatedCipher.init)
-        )
+        self.store = store
+        self.location = location
+        clusterID = id
+        clusterName = "cluster-" + name
+        cipher = derived("key", "1").map(AuthenticatedCipher.init)
     }
 
     static func readSecret(_ path: String) throws(OperationFailure) -> [UInt8] {
@@ -59,7 +73,9 @@ package struct Repository: Sendable {
         }
     }
 
-    private static func encode(_ fields: [String: String]) -> [UInt8] { Array(fields.sorted(by: <).map { "\($0)=\($1)\n" }.joined().utf8) }
+    private static func encode(_ fields: [String: String]) -> [UInt8] {
+        Array(fields.sorted(by: <).map { "\($0)=\($1)\n" }.joined().utf8)
+    }
 
     private static func decode(_ bytes: [UInt8]) -> [String: String] {
         let pairs = String(decoding: bytes, as: UTF8.self).split(separator: "\n").map {
@@ -88,7 +104,9 @@ package struct Repository: Sendable {
         ZSTD_CCtx_setParameter(context, ZSTD_c_compressionLevel, 1)
         ZSTD_CCtx_setParameter(context, ZSTD_c_checksumFlag, 1)
         let frame = [UInt8](unsafeUninitializedCapacity: ZSTD_compressBound(bytes.count)) { output, count in
-            let size = bytes.withUnsafeBytes { ZSTD_compress2(context, output.baseAddress, output.count, $0.baseAddress, $0.count) }
+            let size = bytes.withUnsafeBytes {
+                ZSTD_compress2(context, output.baseAddress, output.count, $0.baseAddress, $0.count)
+            }
             count = ZSTD_isError(size) == 0 ? size : 0
         }
         guard !frame.isEmpty, let object = cipher.map({ $0.seal(frame, context: name) }) ?? frame else {
@@ -115,20 +133,29 @@ package struct Repository: Sendable {
     }
 
     func read(_ name: String) throws(OperationFailure) -> [UInt8] {
-        guard let bytes = try readIfPresent(name) else { throw OperationFailure("the object \(clusterName)/\(name) is missing from \(location)") }
+        guard let bytes = try readIfPresent(name) else {
+            throw OperationFailure("the object \(clusterName)/\(name) is missing from \(location)")
+        }
         return bytes
     }
 
-    func write(_ name: String, fields: [String: String]) throws(OperationFailure) { try write(name, Self.encode(fields)[...]) }
-    func fields(_ name: String) throws(OperationFailure) -> [String: String]? { try readIfPresent(name).map(Self.decode) }
+    func write(_ name: String, fields: [String: String]) throws(OperationFailure) {
+        try write(name, Self.encode(fields)[...])
+    }
+    func fields(_ name: String) throws(OperationFailure) -> [String: String]? {
+        try readIfPresent(name).map(Self.decode)
+    }
 
     /// Returns the histories, oldest first.
     ///
     /// - Parameter only: the ID of the one history to open.
     package func histories(only: String? = nil) throws(OperationFailure) -> [History] {
-        try list("").filter { only ?? $0 == $0 }.map { id throws(OperationFailure) in try History(self, id: id) }.compactMap(\.self)
+        try list("").filter { only ?? $0 == $0 }.map { id throws(OperationFailure) in try History(self, id: id) }
+            .compactMap(\.self)
     }
 }
 
 /// Pads a number, so that names sort in its order.
-func padded(_ number: some BinaryInteger, _ width: Int) -> String { String(repeating: "0", count: max(0, width - "\(number)".count)) + "\(number)" }
+func padded(_ number: some BinaryInteger, _ width: Int) -> String {
+    String(repeating: "0", count: max(0, width - "\(number)".count)) + "\(number)"
+}

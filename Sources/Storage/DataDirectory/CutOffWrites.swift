@@ -6,7 +6,10 @@ package struct CutOffWrites: Equatable, Sendable {
     package let keptPosition: Position
     package let atUnixMs: UInt64
 
-    package init(after position: Position, atUnixMs: UInt64) { (keptPosition, self.atUnixMs) = (position, atUnixMs) }
+    package init(after position: Position, atUnixMs: UInt64) {
+        keptPosition = position
+        self.atUnixMs = atUnixMs
+    }
 
     var text: String { "\(keptPosition)@\(atUnixMs)" }
 

@@ -159,7 +159,11 @@ package import SystemIO
 
     /// Records in one step that this node gives way after a split, which promotion it leaves, and which writes it gives up.
     package func storeGivingWay(undoing promotion: WriterID?, _ writes: CutOffWrites?) throws(SystemError) {
-        try store { ($0.yieldedToRival, $0.undonePromotion, $0.cutOffWrites) = (true, promotion ?? $0.undonePromotion, $0.cutOffWrites ?? writes) }
+        try store {
+            $0.yieldedToRival = true
+            $0.undonePromotion = promotion ?? $0.undonePromotion
+            $0.cutOffWrites = $0.cutOffWrites ?? writes
+        }
     }
 
     package func store(unwrittenThrough position: Position) throws(SystemError) { try store { $0.unwrittenThrough = position } }

@@ -33,7 +33,11 @@ import SystemIO
     private static let reconnectGraceMs: Int = 120_000
 
     package init(_ loop: EventLoop, _ directory: NodeDirectory, _ database: LocalDatabase, _ settings: ReplicationSettings, log: NodeLog) {
-        (self.loop, self.directory, self.database, self.settings, self.log) = (loop, directory, database, settings, log)
+        self.loop = loop
+        self.directory = directory
+        self.database = database
+        self.settings = settings
+        self.log = log
         retained = RetainedLog(directory: directory.path + "/retained", nowMs: EventLoop.nowMs())
         if !directory.state.hasPartialBinlog, directory.state.wasMaster || directory.state.hasJournalMark {
             binlogNeededUntilMs = EventLoop.nowMs() + min(Self.reconnectGraceMs, settings.binlogRetentionMs)
@@ -85,7 +89,8 @@ import SystemIO
     package func beginRetention(forPeers peers: @escaping @LoopActor () -> Position) {
         retentionForPeers?.release()
         // Start a new `BinlogPurge`, because a rollback may have replaced the files whose positions the old one cached.
-        (retentionForPeers, binlogPurge) = (retainLog(peers), BinlogPurge(self))
+        retentionForPeers = retainLog(peers)
+        binlogPurge = BinlogPurge(self)
     }
 
     /// Retains the journal files that end at or before `position`, before the journal removes them.

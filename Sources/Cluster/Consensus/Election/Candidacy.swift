@@ -7,7 +7,9 @@ package struct Candidacy: Sendable {
     private let isStopping: Bool
 
     package init(isWanted: Bool, hasConsistentLog: Bool = true, isStopping: Bool = false) {
-        (self.isCampaignAllowed, self.hasConsistentLog, self.isStopping) = (isWanted, hasConsistentLog, isStopping)
+        self.isCampaignAllowed = isWanted
+        self.hasConsistentLog = hasConsistentLog
+        self.isStopping = isStopping
     }
 
     package var isElectable: Bool { isCampaignAllowed && hasConsistentLog && !isStopping }

@@ -101,7 +101,11 @@ extension Election {
 
     mutating func becomeLeader(nowMs: Int) -> [Action] {
         stage = .leader(LeaderContact(own: ownID, sinceMs: nowMs))
-        (hasDeferredCampaign, campaignCount, transferBeganMs, outbidBeganMs, candidatesBehind) = (false, 0, nil, nil, [:])
+        hasDeferredCampaign = false
+        campaignCount = 0
+        transferBeganMs = nil
+        outbidBeganMs = nil
+        candidatesBehind = [:]
         return [.lead(epoch)]
     }
 

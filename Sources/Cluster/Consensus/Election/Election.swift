@@ -111,7 +111,8 @@ package struct Election: Sendable {
         }
         if standing.campaignsLast || standing.onlyRelaysLog, !hasDeferredCampaign, !alone {
             // Every node detects a silent leader within 1.2 timeouts. Waiting one extra timeout lets all other nodes campaign first.
-            (hasDeferredCampaign, electionDeadlineMs) = (true, nowMs + electionTimeoutMs)
+            hasDeferredCampaign = true
+            electionDeadlineMs = nowMs + electionTimeoutMs
             return forgetLeader()
         }
         return campaign(alone ? .vote : .preVote, nowMs: nowMs, standing: standing)
@@ -125,7 +126,10 @@ package struct Election: Sendable {
         if leader != id { actions.append(.follow(leader: id, epoch)) }
         stage = .follower(leader: id)
         lastLeaderContactMs = nowMs
-        (hasDeferredCampaign, campaignCount, transferBeganMs, outbidBeganMs) = (false, 0, nil, nil)
+        hasDeferredCampaign = false
+        campaignCount = 0
+        transferBeganMs = nil
+        outbidBeganMs = nil
         if !candidatesBehind.isEmpty { candidatesBehind = [:] }
         resetElectionTimer(nowMs)
         return actions
@@ -172,7 +176,8 @@ package struct Election: Sendable {
     package mutating func outbid(_ other: Epoch, nowMs: Int) -> [Action] {
         guard isLeader, other >= epoch else { return [] }
         let actions: [Action] = other > epoch ? adoptEpoch(other, nowMs: nowMs) : stopLeading(.newerEpoch(other), nowMs: nowMs)
-        (outbidBeganMs, electionDeadlineMs) = (nowMs, nowMs)
+        outbidBeganMs = nowMs
+        electionDeadlineMs = nowMs
         return actions
     }
 
@@ -195,7 +200,8 @@ package struct Election: Sendable {
 
     /// Makes this node leader of a new epoch without votes, at an operator's request. Entries that only other nodes have are lost.
     package mutating func leadByForce(nowMs: Int) -> [Action] {
-        (hardState, logRecipients) = (HardState(epoch: epoch.next, votedFor: ownID), [])
+        hardState = HardState(epoch: epoch.next, votedFor: ownID)
+        logRecipients = []
         return [.persist(hardState)] + becomeLeader(nowMs: nowMs)
     }
 

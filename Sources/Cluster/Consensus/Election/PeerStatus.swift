@@ -14,8 +14,12 @@ package struct PeerStatus: Equatable, Sendable {
     package let acknowledgedLogEnd: LogEnd?
 
     package init(id: NodeID, epoch: Epoch, leads: Bool = false, follows: Bool = false, logEnd: LogEnd?, acknowledged: LogEnd? = nil) {
-        (self.id, self.epoch, self.isLeader, self.hasLeader) = (id, epoch, leads, follows)
-        (self.logEnd, self.acknowledgedLogEnd) = (logEnd, acknowledged)
+        self.id = id
+        self.epoch = epoch
+        self.isLeader = leads
+        self.hasLeader = follows
+        self.logEnd = logEnd
+        self.acknowledgedLogEnd = acknowledged
     }
 
     package init(id: NodeID, epoch: Epoch, leads: Bool, follows: Bool, _ standing: VoterState?) {

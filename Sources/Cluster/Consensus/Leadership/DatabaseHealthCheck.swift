@@ -50,7 +50,10 @@ package struct DiskSpace: Equatable, Sendable {
     package let freeBytes: UInt64
     package let sizeBytes: UInt64
 
-    package init(freeBytes: UInt64, sizeBytes: UInt64) { (self.freeBytes, self.sizeBytes) = (freeBytes, sizeBytes) }
+    package init(freeBytes: UInt64, sizeBytes: UInt64) {
+        self.freeBytes = freeBytes
+        self.sizeBytes = sizeBytes
+    }
 
     /// Whether to warn an operator about low disk space. `freeBytesMin` defaults to a tenth of the disk, but at most 10 GiB.
     package func isLow(freeBytesMin: Int?) -> Bool { freeBytes < freeBytesMin.map { UInt64($0) } ?? min(sizeBytes / 10, 10 << 30) }

@@ -20,7 +20,10 @@ package struct LogRelay: Sendable {
     private var lastOfferMs: Int?
 
     package init(to recipients: [NodeID], marker: Position, electionTimeoutMs: Int, nowMs: Int) {
-        (self.recipients, self.marker, self.electionTimeoutMs, progress) = (recipients, marker, electionTimeoutMs, (.start, nowMs))
+        self.recipients = recipients
+        self.marker = marker
+        self.electionTimeoutMs = electionTimeoutMs
+        progress = (.start, nowMs)
     }
 
     /// - Parameter received: The durable position of each connected follower whose log matches.

@@ -59,13 +59,16 @@ package struct ApplyLagController: Sendable {
             let count = sequence > slave.applied ? sequence - slave.applied : 0
             // An idle or stalled slave says nothing about its speed.
             if count > 0 || sequence < self.committed && nowMs - slave.movedAtMs < Self.stalledAfterMs {
-                (slave.transactions, slave.milliseconds) = (slave.transactions * decay + Double(count), slave.milliseconds * decay + elapsedMs)
+                slave.transactions = slave.transactions * decay + Double(count)
+                slave.milliseconds = slave.milliseconds * decay + elapsedMs
             }
             if count > 0 || sequence >= self.committed { slave.movedAtMs = nowMs }
             slave.applied = sequence
             next[id] = slave
         }
-        (slaves, self.committed, updatedAtMs) = (next, committed, nowMs)
+        slaves = next
+        self.committed = committed
+        updatedAtMs = nowMs
         recentCommits.append((committed, nowMs))
         while recentCommits.count > 1, nowMs - recentCommits[1].atMs >= limitMs / 8 { recentCommits.removeFirst() }
         quota = limitMs > 0 ? nextQuota(limitMs: Double(limitMs), nowMs: nowMs) : nil

@@ -22,7 +22,10 @@ package struct ExcludedNode: Sendable {
         package let rivalClaim: (split: Split, lastWrite: UInt64?)?
 
         package init(isWorking: Bool, servedMs: Int?, lastClientCommit: Position?, rivalClaim: (split: Split, lastWrite: UInt64?)? = nil) {
-            (self.isWorking, self.servedMs, self.lastClientCommit, self.rivalClaim) = (isWorking, servedMs, lastClientCommit, rivalClaim)
+            self.isWorking = isWorking
+            self.servedMs = servedMs
+            self.lastClientCommit = lastClientCommit
+            self.rivalClaim = rivalClaim
         }
     }
 
@@ -35,7 +38,10 @@ package struct ExcludedNode: Sendable {
     private let electionTimeoutMs: Int
 
     package init(epoch: Epoch, history: LogHistory, role: Role, electionTimeoutMs: Int) {
-        (self.epoch, self.history, self.role, self.electionTimeoutMs) = (epoch, history, role, electionTimeoutMs)
+        self.epoch = epoch
+        self.history = history
+        self.role = role
+        self.electionTimeoutMs = electionTimeoutMs
     }
 
     /// Whether this node has entries that the forced side lacks, and that may have been acknowledged to clients.

@@ -17,8 +17,11 @@ package struct Split: Hashable, Sendable {
     package internal(set) var excluded: Set<NodeID>
 
     package init(id: WriterID, firstEpoch: Epoch, firstEpochAtRisk: Epoch, beganAtUnixMs: Int, excluded: Set<NodeID>) {
-        (self.id, self.firstEpoch, self.firstEpochAtRisk) = (id, firstEpoch, firstEpochAtRisk)
-        (self.beganAtUnixMs, self.excluded) = (beganAtUnixMs, excluded)
+        self.id = id
+        self.firstEpoch = firstEpoch
+        self.firstEpochAtRisk = firstEpochAtRisk
+        self.beganAtUnixMs = beganAtUnixMs
+        self.excluded = excluded
     }
 
     /// The fields, separated by dashes. The text has no dot and is not a number, so release 0.2.0 ignores it as part of a list's stamp.

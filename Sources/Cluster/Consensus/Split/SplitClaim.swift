@@ -10,7 +10,10 @@ package struct SplitClaim: Equatable, Sendable {
     package let history: LogHistory
 
     package init(epoch: Epoch, ageMs: Int?, lastWrite: UInt64?, history: LogHistory) {
-        (self.epoch, self.ageMs, self.lastWrite, self.history) = (epoch, ageMs, lastWrite, history)
+        self.epoch = epoch
+        self.ageMs = ageMs
+        self.lastWrite = lastWrite
+        self.history = history
     }
 }
 

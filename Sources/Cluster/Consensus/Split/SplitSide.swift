@@ -10,7 +10,9 @@ package struct SplitSide: Sendable {
 
     /// - Parameter undone: The last forced promotion that this node has left, because it lost.
     package init(own: NodeID, list: MemberList, undone: WriterID?) {
-        (ownID, self.undone, knownID) = (own, undone, list.split?.id)
+        ownID = own
+        self.undone = undone
+        knownID = list.split?.id
         split = list.split.flatMap { $0.id == undone || $0.excluded.isEmpty ? nil : $0 }
     }
 

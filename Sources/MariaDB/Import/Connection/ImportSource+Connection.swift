@@ -9,7 +9,8 @@ extension ImportSource {
     func connect(timeoutSeconds: UInt32 = 60) throws(OperationFailure) -> BlockingConnection {
         func open(usesTLS: Bool) throws(OperationFailure) -> BlockingConnection {
             try BlockingConnection(
-                .tcp(host: address.host, port: address.port), name: "the source \(address)", user: user, password: password,
+                .tcp(host: address.host, port: address.port), name: "the source \(address)", user: user,
+                password: password,
                 timeoutSeconds: timeoutSeconds, usesTLS: usesTLS)
         }
         let connection: BlockingConnection
@@ -41,10 +42,14 @@ extension ImportSource {
 
     /// Returns nil if the key is another one.
     static func password(sealed: String, key: [UInt8]) -> String? {
-        Digests.decodedBase64(sealed).flatMap { AuthenticatedCipher(key: key).open($0, context: "") }.map { String(decoding: $0, as: UTF8.self) }
+        Digests.decodedBase64(sealed).flatMap { AuthenticatedCipher(key: key).open($0, context: "") }.map {
+            String(decoding: $0, as: UTF8.self)
+        }
     }
 }
 
 func base64(_ bytes: [UInt8]) -> [UInt8] {
-    [UInt8](unsafeUninitializedCapacity: (bytes.count + 2) / 3 * 4 + 1) { $1 = Int(EVP_EncodeBlock($0.baseAddress, bytes, Int32(bytes.count))) }
+    [UInt8](unsafeUninitializedCapacity: (bytes.count + 2) / 3 * 4 + 1) {
+        $1 = Int(EVP_EncodeBlock($0.baseAddress, bytes, Int32(bytes.count)))
+    }
 }

@@ -27,12 +27,16 @@ struct TargetCluster: Sendable {
     var key: [UInt8] { Array(settings.key.utf8) }
 
     /// - Parameter slot: nil for a connection that only reads.
-    func connect(_ slot: Slot?) throws(OperationFailure) -> BlockingConnection { try connect(slot, user: settings.user, password: settings.password) }
+    func connect(_ slot: Slot?) throws(OperationFailure) -> BlockingConnection {
+        try connect(slot, user: settings.user, password: settings.password)
+    }
 
-    /// Only a role's administrator can grant it, and the node's own accounts must not change. Account statements therefore run under an account
-    /// of the import, which creates every role.
+    /// Only a role's administrator can grant it, and the node's own accounts must not change. Account statements
+    /// therefore run under an account of the import, which creates every role.
     func connectForAccounts(creatingOn main: BlockingConnection) throws(OperationFailure) -> BlockingConnection {
-        let (account, password) = (Self.accountsUser + "@localhost", "DDb-0_" + Digests.hex(Digests.sha256(key + "accounts".utf8)))
+        let (account, password) = (
+            Self.accountsUser + "@localhost", "DDb-0_" + Digests.hex(Digests.sha256(key + "accounts".utf8))
+        )
         let hash = "*" + Digests.hex(Digests.sha1(Digests.sha1(Array(password.utf8)))).uppercased()
         let grants = (try? main.textColumn("SHOW GRANTS FOR \(account)")) ?? []
         if !grants.contains(where: { $0.contains(hash) }) {
@@ -45,12 +49,14 @@ struct TargetCluster: Sendable {
     }
 
     private func connect(_ slot: Slot?, user: String, password: String) throws(OperationFailure) -> BlockingConnection {
-        let connection = try BlockingConnection.forLoading(socket: settings.socket, name: "the cluster's database", user: user, password: password)
+        let connection = try BlockingConnection.forLoading(
+            socket: settings.socket, name: "the cluster's database", user: user, password: password)
         if let slot { try Self.lock(slot.number, on: connection) }
         return connection
     }
 
-    /// Waits until the statements of an earlier worker have ended, because they run on after its process has been killed.
+    /// Waits until the statements of an earlier worker have ended, because they run on after its process has been
+    /// killed.
     func awaitEarlierWorker(on main: BlockingConnection) throws(OperationFailure) {
         for number in 1..<2 + Self.loaderCount {
             try Self.lock(number, on: main)

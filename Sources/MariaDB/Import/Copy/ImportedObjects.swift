@@ -9,27 +9,35 @@ enum ImportedObjects {
     static func key(ofSetting name: String) -> String { "setting " + name }
 
     static func existing(on target: BlockingConnection) throws(OperationFailure) -> [String] {
-        try databases(on: target).map { "database " + $0 } + Account.list(on: target).map(key) + settings(on: target).map(key)
+        try databases(on: target).map { "database " + $0 } + Account.list(on: target).map(key)
+            + settings(on: target).map(key)
     }
 
     /// The databases that the cluster had before were empty, and are left so.
     static func drop(_ record: ImportRecord) throws(OperationFailure) {
         let (target, existing) = (record.connection, record.list(.existing))
-        let populated = Set(try Definition.list(on: target).filter { $0.kind != .database }.map { Quoting.identifier($0.database) })
+        let populated = Set(
+            try Definition.list(on: target).filter { $0.kind != .database }.map { Quoting.identifier($0.database) })
         for name in try databases(on: target) {
             let isKept = existing.contains("database " + name)
-            if !isKept || populated.contains(name) { try target.run(isKept ? "CREATE OR REPLACE DATABASE \(name)" : "DROP DATABASE \(name)") }
+            if !isKept || populated.contains(name) {
+                try target.run(isKept ? "CREATE OR REPLACE DATABASE \(name)" : "DROP DATABASE \(name)")
+            }
         }
-        for account in try Account.list(on: target) where !existing.contains(key(of: account)) && !account.isReserved && !account.isPublic {
+        for account in try Account.list(on: target)
+        where !existing.contains(key(of: account)) && !account.isReserved && !account.isPublic {
             try target.run(account.dropSQL)
         }
-        for name in try settings(on: target) where !existing.contains(key(ofSetting: name)) && SourceCheck.copiedVariables.contains(name) {
+        for name in try settings(on: target)
+        where !existing.contains(key(ofSetting: name)) && SourceCheck.copiedVariables.contains(name) {
             try target.run("DELETE FROM ddbnode.settings WHERE name = '\(name)'")
         }
     }
 
     private static func databases(on target: BlockingConnection) throws(OperationFailure) -> [String] {
-        try target.textColumn("SELECT SCHEMA_NAME FROM information_schema.SCHEMATA WHERE \(Table.isImported("SCHEMA_NAME"))").map(Quoting.identifier)
+        try target.textColumn(
+            "SELECT SCHEMA_NAME FROM information_schema.SCHEMATA WHERE \(Table.isImported("SCHEMA_NAME"))"
+        ).map(Quoting.identifier)
     }
 
     private static func settings(on target: BlockingConnection) throws(OperationFailure) -> [String] {

@@ -43,17 +43,24 @@ struct Comparison {
 
         let outcome = Outcome()
         DispatchQueue(label: "ddbnode.import-compare").async { [sums, progress] in
-            let result = Result { () throws(OperationFailure) in try Self.differences(tables, snapshot, target, sums, progress) }
+            let result = Result { () throws(OperationFailure) in
+                try Self.differences(tables, snapshot, target, sums, progress)
+            }
             outcome.result.withLock { $0 = result }
         }
         while true {
             if let result = outcome.result.withLock(\.self) { return try report(result.get()) }
-            if let follower { try follower.follow(for: .milliseconds(10)) } else { SystemThread.pause(milliseconds: 10) }
+            if let follower {
+                try follower.follow(for: .milliseconds(10))
+            } else {
+                SystemThread.pause(milliseconds: 10)
+            }
         }
     }
 
     private static func differences(
-        _ tables: [Table], _ snapshot: SourceSnapshot, _ target: BlockingConnection, _ sums: [String: [[String]]], _ progress: ImportProgress
+        _ tables: [Table], _ snapshot: SourceSnapshot, _ target: BlockingConnection, _ sums: [String: [[String]]],
+        _ progress: ImportProgress
     ) throws(OperationFailure) -> [String] {
         // The follower may be waiting for a metadata lock of this transaction.
         defer { try? target.run("ROLLBACK") }
@@ -61,13 +68,17 @@ struct Comparison {
         for (index, table) in tables.enumerated() {
             try progress.checkInterruption()
             progress.describe("comparing \(table.quotedName) (\(index + 1) of \(tables.count))")
-            let theirs = if let sum = sums[table.quotedName] { sum } else { try snapshot.connection(for: table).textRows(table.checksumSQL()) }
+            let theirs =
+                if let sum = sums[table.quotedName] { sum } else {
+                    try snapshot.connection(for: table).textRows(table.checksumSQL())
+                }
             try snapshot.releaseTables()
             let ours = try target.textRows(table.checksumSQL())
             try target.run("ROLLBACK TO SAVEPOINT start")
             guard ours != theirs else { continue }
             found.append(
-                "the rows of \(table.quotedName) differ (\(theirs.first?.first ?? "") on the source, \(ours.first?.first ?? "") on the cluster)")
+                "the rows of \(table.quotedName) differ (\(theirs.first?.first ?? "") on the source, \(ours.first?.first ?? "") on the cluster)"
+            )
         }
         return found
     }
@@ -75,6 +86,7 @@ struct Comparison {
     private func report(_ differences: [String]) throws(OperationFailure) {
         guard !differences.isEmpty else { return }
         throw OperationFailure(
-            differences.prefix(Self.listedMax).joined(separator: "; ") + ". Unless DDL ran meanwhile, run ddbnode import abort, and start again")
+            differences.prefix(Self.listedMax).joined(separator: "; ")
+                + ". Unless DDL ran meanwhile, run ddbnode import abort, and start again")
     }
 }

@@ -6,8 +6,8 @@ import SystemIO
 
 /// Makes the source a stock replica of the cluster, so that applications can go back to it.
 struct ReverseReplication {
-    /// A replica skips transactions with its own server ID, and no node's ID ends in the byte 255. The source's earlier GTIDs may be higher
-    /// than the cluster's, and it lacks the node's own tables.
+    /// A replica skips transactions with its own server ID, and no node's ID ends in the byte 255. The source's earlier
+    /// GTIDs may be higher than the cluster's, and it lacks the node's own tables.
     static let settings: KeyValuePairs<String, String> = [
         "server_id": "2147483647", "gtid_strict_mode": "OFF", "replicate_wild_ignore_table": "ddbnode.%",
     ]
@@ -23,23 +23,31 @@ struct ReverseReplication {
     init(_ cluster: TargetCluster, _ source: BlockingConnection, _ record: ImportRecord) throws(OperationFailure) {
         guard source.isMariaDB else { throw OperationFailure("MySQL cannot follow the cluster; leave out --reverse") }
         guard try source.rows("SHOW ALL SLAVES STATUS").isEmpty else {
-            throw OperationFailure("the source is a replica of another server; run RESET SLAVE ALL on it, or leave out --reverse")
+            throw OperationFailure(
+                "the source is a replica of another server; run RESET SLAVE ALL on it, or leave out --reverse")
         }
         // A transaction that the source skips would be missing after a revert, without any error.
         let filters = try source.variables().filter { name, value in
-            name.contains(/^replicate_(wild_)?(do|ignore|rewrite)_|^slave_skip_errors$/) && !["", "OFF"].contains(value)
+            name.contains(/^replicate_(wild_)?(do|ignore|rewrite)_|^slave_skip_errors$/)
+                && !["", "OFF"].contains(value)
                 && value != Self.settings.first { $0.key == name }?.value
         }
         guard filters.isEmpty else {
             let names = filters.keys.sorted().joined(separator: ", ")
-            throw OperationFailure("the source would skip some of the cluster's writes; clear its \(names), or leave out --reverse")
+            throw OperationFailure(
+                "the source would skip some of the cluster's writes; clear its \(names), or leave out --reverse")
         }
         guard let address = cluster.settings.mysqlAddress else {
             throw OperationFailure("the source needs a MySQL port to follow; set mysql.listen on the master")
         }
         // CHANGE MASTER accepts at most 32 characters.
-        guard let password = try? Digests.randomHex(12) else { throw OperationFailure("the system's random source is not readable") }
-        (self.cluster, self.source, target, self.address) = (cluster, source, record.connection, address)
+        guard let password = try? Digests.randomHex(12) else {
+            throw OperationFailure("the system's random source is not readable")
+        }
+        self.cluster = cluster
+        self.source = source
+        target = record.connection
+        self.address = address
         self.password = cluster.settings.hasAccounts ? "DDb-0_" + password : ""
     }
 
@@ -48,13 +56,18 @@ struct ReverseReplication {
     }
 
     func undoSQL(_ variables: [String: String]) -> [String] {
-        ["STOP SLAVE", "RESET SLAVE ALL", "SET GLOBAL gtid_strict_mode=OFF", Self.assignment("gtid_slave_pos", variables["gtid_slave_pos"] ?? "")]
+        [
+            "STOP SLAVE", "RESET SLAVE ALL", "SET GLOBAL gtid_strict_mode=OFF",
+            Self.assignment("gtid_slave_pos", variables["gtid_slave_pos"] ?? ""),
+        ]
             + Self.settings.map { name, _ in Self.assignment(name, variables[name] ?? "") }
     }
 
     func createAccount() throws(OperationFailure) {
         guard cluster.settings.hasAccounts else { return }
-        try target.run("CREATE OR REPLACE USER \(Self.user) IDENTIFIED BY '\(password)'", "GRANT REPLICATION SLAVE ON *.* TO \(Self.user)")
+        try target.run(
+            "CREATE OR REPLACE USER \(Self.user) IDENTIFIED BY '\(password)'",
+            "GRANT REPLICATION SLAVE ON *.* TO \(Self.user)")
     }
 
     /// Both sides must have the same data.
@@ -69,7 +82,9 @@ struct ReverseReplication {
             """, "START SLAVE")
         let deadline = ContinuousClock.now + .seconds(3)
         while let problem = try Self.problem(of: source) {
-            guard ContinuousClock.now < deadline else { throw OperationFailure("the source cannot follow the cluster at \(address): \(problem)") }
+            guard ContinuousClock.now < deadline else {
+                throw OperationFailure("the source cannot follow the cluster at \(address): \(problem)")
+            }
             SystemThread.pause(milliseconds: 10)
         }
     }
@@ -77,28 +92,35 @@ struct ReverseReplication {
     /// Points a source that has lost its node at the current master.
     static func redirect(_ source: BlockingConnection, to cluster: TargetCluster) throws(OperationFailure) {
         // These are Master_Host, Master_Port and Slave_IO_Running.
-        guard let address = cluster.settings.mysqlAddress, let row = try source.textRows("SHOW SLAVE STATUS").first, row.count > 10,
+        guard let address = cluster.settings.mysqlAddress, let row = try source.textRows("SHOW SLAVE STATUS").first,
+            row.count > 10,
             row[10] == "Connecting",
             [row[1], row[3]] != [address.host, "\(address.port)"]
         else { return }
         try source.run(
-            "STOP SLAVE", "CHANGE MASTER TO MASTER_HOST=\(Quoting.stringLiteral(address.host)), MASTER_PORT=\(address.port)", "START SLAVE")
+            "STOP SLAVE",
+            "CHANGE MASTER TO MASTER_HOST=\(Quoting.stringLiteral(address.host)), MASTER_PORT=\(address.port)",
+            "START SLAVE")
     }
 
     /// Returns nil while the source replicates.
     static func problem(of source: BlockingConnection) throws(OperationFailure) -> String? {
         // These are Slave_IO_Running, Slave_SQL_Running, Last_IO_Errno and Last_SQL_Errno. The messages can quote rows.
-        guard let row = try source.textRows("SHOW SLAVE STATUS").first, row.count > 36 else { return "its replication has been reset" }
+        guard let row = try source.textRows("SHOW SLAVE STATUS").first, row.count > 36 else {
+            return "its replication has been reset"
+        }
         guard row[10] != "Yes" || row[11] != "Yes" else { return nil }
         return "its replication does not run (I/O error \(row[34]), SQL error \(row[36])); see SHOW SLAVE STATUS there"
     }
 
-    /// Waits until the cluster's running writes have ended and the source has applied them all. The cluster must refuse new writes.
+    /// Waits until the cluster's running writes have ended and the source has applied them all. The cluster must refuse
+    /// new writes.
     static func drain(_ source: BlockingConnection, from target: BlockingConnection) throws(OperationFailure) {
         let deadline = ContinuousClock.now + .seconds(30)
         while ContinuousClock.now < deadline {
             let position = try target.textValue("SELECT @@GLOBAL.gtid_binlog_pos")
-            let hasApplied = try source.textValue("SELECT MASTER_GTID_WAIT(\(Quoting.stringLiteral(position)), 1)") == "0"
+            let hasApplied =
+                try source.textValue("SELECT MASTER_GTID_WAIT(\(Quoting.stringLiteral(position)), 1)") == "0"
             // InnoDB refreshes its list of transactions at most ten times a second.
             SystemThread.pause(milliseconds: 300)
             let running = try target.textValue(
@@ -107,9 +129,12 @@ struct ReverseReplication {
                 WHERE COMMAND IN ('Query', 'Execute', 'Bulk_execute', 'Connect') AND USER NOT IN ('ddbnode_admin', 'system user') \
                 AND (trx_is_read_only IS NULL OR trx_is_read_only = 0)
                 """)
-            if hasApplied, running == "0", try target.textValue("SELECT @@GLOBAL.gtid_binlog_pos") == position { return }
+            if hasApplied, running == "0", try target.textValue("SELECT @@GLOBAL.gtid_binlog_pos") == position {
+                return
+            }
         }
         throw OperationFailure(
-            "the source did not catch up in 30 s: \(try problem(of: source) ?? "it lags, or a long statement runs on the cluster")")
+            "the source did not catch up in 30 s: \(try problem(of: source) ?? "it lags, or a long statement runs on the cluster")"
+        )
     }
 }

@@ -3,7 +3,8 @@ import BlockingClient
 import Digests
 import Glibc
 
-/// Applies the source's transactions to the master's database. Several commit as one, together with the position after the last.
+/// Applies the source's transactions to the master's database. Several commit as one, together with the position after
+/// the last.
 ///
 /// After an error, the open transaction must be rolled back, and a new follower continues at the recorded position.
 final class BinlogFollower {
@@ -31,8 +32,12 @@ final class BinlogFollower {
     private(set) var lagMs: Int?
 
     init(_ cluster: TargetCluster, _ record: ImportRecord) throws(OperationFailure) {
-        guard let position = SourcePosition(record[.position]) else { throw OperationFailure("the import has no position; run ddbnode import abort") }
-        (self.cluster, self.record, batchEnd) = (cluster, record, (position, UInt32(record[.fileCreated])))
+        guard let position = SourcePosition(record[.position]) else {
+            throw OperationFailure("the import has no position; run ddbnode import abort")
+        }
+        self.cluster = cluster
+        self.record = record
+        batchEnd = (position, UInt32(record[.fileCreated]))
         translator = BinlogTranslator(at: position, fileCreated: batchEnd.fileCreated) { Digests.crc32($0, $1) }
         packetBytesMax = Int(try record.connection.textValue("SELECT @@max_allowed_packet")) ?? 0
         stream = try record.source(cluster).connect(timeoutSeconds: 15)
@@ -47,7 +52,9 @@ final class BinlogFollower {
     /// Applies at least until the deadline or the position, and returns between transactions with everything committed.
     ///
     /// - Returns: whether the position has been reached.
-    @discardableResult func follow(for duration: Duration, until goal: SourcePosition? = nil) throws(OperationFailure) -> Bool {
+    @discardableResult func follow(for duration: Duration, until goal: SourcePosition? = nil) throws(OperationFailure)
+        -> Bool
+    {
         let deadline = ContinuousClock.now + duration
         var hasArrived: Bool { goal.map { translator.position >= $0 } ?? false }
         while translator.isInTransaction || !hasArrived && ContinuousClock.now < deadline {
@@ -61,7 +68,8 @@ final class BinlogFollower {
         do throws(OperationFailure) { return try stream.nextEvent() } catch {
             guard error.number == Self.purgedErrorNumber else { throw error }
             throw OperationFailure(
-                "the source's binlog is purged or unreadable at \(translator.position) (\(error)); run ddbnode import abort, and start again")
+                "the source's binlog is purged or unreadable at \(translator.position) (\(error)); run ddbnode import abort, and start again"
+            )
         }
     }
 
@@ -78,22 +86,34 @@ final class BinlogFollower {
             // A large transaction is sent as it arrives. It must be alone, because the source may not complete it.
             try commit()
             try send(current)
-            (current, currentBytes) = ([], 0)
+            current = []
+            currentBytes = 0
         case .savepoint: current.append(step)
         case .definition(let statement):
             try commit()
-            try DefinitionApplier(cluster: cluster, record: record, format: format).apply(statement, at: batchEnd.position)
+            try DefinitionApplier(cluster: cluster, record: record, format: format).apply(
+                statement, at: batchEnd.position)
             lastCommit -= Self.batchAgeMax
         case .leftOut(let note): notes.insert(note)
         case .discard:
             if isTransactionOpen { try record.connection.run("ROLLBACK") }
-            (current, currentBytes, isTransactionOpen) = ([], 0, false)
+            current = []
+            currentBytes = 0
+            isTransactionOpen = false
         case .boundary:
-            if translator.timestamp > 0 { lagMs = max(0, time(nil) + clockOffset - Int(translator.timestamp) - 1) * 1000 }
+            if translator.timestamp > 0 {
+                lagMs = max(0, time(nil) + clockOffset - Int(translator.timestamp) - 1) * 1000
+            }
             batch += current
-            (batchBytes, batchEnd) = (batchBytes + currentBytes, (translator.position, translator.fileCreated))
-            (current, currentBytes) = ([], 0)
-            if isTransactionOpen || batchBytes >= Self.batchBytesMax || lastCommit.duration(to: .now) >= Self.batchAgeMax { try commit() }
+            batchBytes = batchBytes + currentBytes
+            batchEnd = (translator.position, translator.fileCreated)
+            current = []
+            currentBytes = 0
+            if isTransactionOpen || batchBytes >= Self.batchBytesMax
+                || lastCommit.duration(to: .now) >= Self.batchAgeMax
+            {
+                try commit()
+            }
         case .idle:
             try commit()
             lagMs = 0
@@ -107,7 +127,11 @@ final class BinlogFollower {
         var changes: [ImportRecord.Key: String] = [.position: position, .fileCreated: created]
         if !notes.isEmpty { changes[.notes] = record.notes(adding: notes.sorted()) }
         try record.commit(changes)
-        (batch, batchBytes, notes, isTransactionOpen, lastCommit) = ([], 0, [], false, .now)
+        batch = []
+        batchBytes = 0
+        notes = []
+        isTransactionOpen = false
+        lastCommit = .now
     }
 
     private func send(_ steps: [BinlogTranslator.Step]) throws(OperationFailure) {
@@ -122,7 +146,9 @@ final class BinlogFollower {
             }
             try send(events: &events)
             // The source has quoted the name by its session's sql_mode.
-            let quoting = sql.contains("\"") ? ["SET @mode=@@sql_mode, sql_mode='ANSI_QUOTES'", sql, "SET sql_mode=@mode"] : [sql]
+            let quoting =
+                sql.contains("\"")
+                ? ["SET @mode=@@sql_mode, sql_mode='ANSI_QUOTES'", sql, "SET sql_mode=@mode"] : [sql]
             for statement in quoting { try record.connection.run(statement) }
         }
         try send(events: &events)
@@ -133,7 +159,9 @@ final class BinlogFollower {
         let statement = binlogStatement(events)
         events = []
         guard statement.count < packetBytesMax else {
-            throw OperationFailure("a row after \(record[.position]) is too large; raise max_allowed_packet in database.options on all nodes")
+            throw OperationFailure(
+                "a row after \(record[.position]) is too large; raise max_allowed_packet in database.options on all nodes"
+            )
         }
         do throws(OperationFailure) { try record.connection.run(bytes: statement) } catch {
             if error.isTransient { throw error }

@@ -36,21 +36,28 @@ struct BinlogTranslator {
     private let checksum: Checksum
 
     init(at position: SourcePosition, fileCreated: UInt32?, checksum: @escaping Checksum) {
-        (self.position, self.fileCreated, self.checksum) = (position, fileCreated, checksum)
+        self.position = position
+        self.fileCreated = fileCreated
+        self.checksum = checksum
     }
 
     var isInTransaction: Bool { groupFlags != nil }
 
-    private func hasValidChecksum(_ event: [UInt8]) -> Bool { event.withUnsafeBytes { verifyChecksum(event: $0, checksum) } }
+    private func hasValidChecksum(_ event: [UInt8]) -> Bool {
+        event.withUnsafeBytes { verifyChecksum(event: $0, checksum) }
+    }
     private var damaged: OperationFailure { .transient("the source's binlog has a damaged event after \(position)") }
 
     private func unsupported(_ what: String, _ advice: String) -> OperationFailure {
         OperationFailure(
-            "the source's binlog has \(what) after \(position), which cannot be imported; \(advice), run ddbnode import abort, and start again")
+            "the source's binlog has \(what) after \(position), which cannot be imported; \(advice), run ddbnode import abort, and start again"
+        )
     }
 
     mutating func translate(_ event: [UInt8]) throws(OperationFailure) -> [Step] {
-        guard let header = event.withUnsafeBytes({ EventHeader($0) }), header.eventBytes == event.count else { throw damaged }
+        guard let header = event.withUnsafeBytes({ EventHeader($0) }), header.eventBytes == event.count else {
+            throw damaged
+        }
         switch header.type {
         case .heartbeat: return isInTransaction ? [] : [.idle]
         case .rotate: return try rotate(event)
@@ -64,7 +71,9 @@ struct BinlogTranslator {
             guard body[12] & (GTIDEvent.preparedXAFlag | GTIDEvent.completedXAFlag) == 0 else {
                 throw unsupported("an XA transaction", "stop the applications that use XA")
             }
-            (groupFlags, timestamp, tableMaps) = (body[12], header.timestamp, [:])
+            groupFlags = body[12]
+            timestamp = header.timestamp
+            tableMaps = [:]
             return []
         case .tableMap:
             let names = Self.names(in: body.dropFirst(8))
@@ -82,7 +91,9 @@ struct BinlogTranslator {
     }
 
     private var statementFormat: OperationFailure {
-        unsupported("a write in statement format", "set binlog_format=ROW in its my.cnf and in every session, reconnect the applications")
+        unsupported(
+            "a write in statement format",
+            "set binlog_format=ROW in its my.cnf and in every session, reconnect the applications")
     }
 
     private mutating func boundary(_ header: EventHeader) -> [Step] {
@@ -91,23 +102,27 @@ struct BinlogTranslator {
         return [.boundary]
     }
 
-    /// The first rotation of a stream precedes the format description, so only its content shows whether it has a checksum.
+    /// The first rotation of a stream precedes the format description, so only its content shows whether it has a
+    /// checksum.
     private mutating func rotate(_ event: [UInt8]) throws(OperationFailure) -> [Step] {
         let name = event.dropFirst(EventHeader.byteCount + 8).dropLast(hasValidChecksum(event) ? checksumBytes : 0)
         guard !name.isEmpty else { throw damaged }
         let file = String(decoding: name, as: UTF8.self)
         guard file != position.file else { return [] }
         defer { groupFlags = nil }
-        (position, fileCreated) = (SourcePosition(file: file, offset: 4), nil)
+        position = SourcePosition(file: file, offset: 4)
+        fileCreated = nil
         return isInTransaction ? [.discard, .boundary] : [.boundary]
     }
 
     private mutating func describeFormat(_ event: [UInt8], _ header: EventHeader) throws(OperationFailure) -> [Step] {
         guard fileCreated ?? header.timestamp == header.timestamp else {
             throw OperationFailure(
-                "the source's binlog file \(position.file) has been replaced, as by RESET MASTER; run ddbnode import abort, and start again")
+                "the source's binlog file \(position.file) has been replaced, as by RESET MASTER; run ddbnode import abort, and start again"
+            )
         }
-        (fileCreated, trailerBytes) = (header.timestamp, event[event.count - checksumBytes - 1] == 1 ? checksumBytes : 0)
+        fileCreated = header.timestamp
+        trailerBytes = event[event.count - checksumBytes - 1] == 1 ? checksumBytes : 0
         return [.format(event)] + boundary(header)
     }
 
@@ -129,7 +144,9 @@ struct BinlogTranslator {
         }
         var ending = Array(event.dropLast(trailerBytes))
         ending[Self.rowsFlagsOffset] |= Self.statementEndFlag
-        if trailerBytes > 0 { ending += withUnsafeBytes(of: ending.withUnsafeBytes { checksum(0, $0) }.littleEndian, Array.init) }
+        if trailerBytes > 0 {
+            ending += withUnsafeBytes(of: ending.withUnsafeBytes { checksum(0, $0) }.littleEndian, Array.init)
+        }
         return [.rows(map.event + ending)]
     }
 
@@ -142,7 +159,11 @@ struct BinlogTranslator {
         case .savepoint: return [.savepoint(statement.text)]
         case .unsupported: throw statementFormat
         case .ignored: steps = []
-        case .leftOut: steps = [.leftOut("A \(statement.summary) statement about the source's own accounts or system tables was left out.")]
+        case .leftOut:
+            steps = [
+                .leftOut(
+                    "A \(statement.summary) statement about the source's own accounts or system tables was left out.")
+            ]
         case .definition, .account: steps = [.definition(statement)]
         }
         return steps + (groupFlags.map { $0 & GTIDEvent.standaloneFlag != 0 } ?? true ? boundary(header) : [])

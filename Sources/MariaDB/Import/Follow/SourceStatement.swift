@@ -19,7 +19,8 @@ struct SourceStatement: Equatable {
 
     private static let installationUsers: Set<String> = ["root", "mysql", "mariadb.sys", "debian-sys-maint"]
     private static let localHosts: Set<String> = ["localhost", "127.0.0.1", "::1"]
-    private static let convertedEngines: Set<String> = Set(Definition.convertedEngines.map { $0.lowercased() } + ["heap"])
+    private static let convertedEngines: Set<String> = Set(
+        Definition.convertedEngines.map { $0.lowercased() } + ["heap"])
 
     let event: [UInt8]
     let query: QueryEvent
@@ -65,7 +66,9 @@ struct SourceStatement: Equatable {
 
     /// - Parameter account: the quoted name of an account, with its host.
     func names(account: String) -> Bool {
-        statement.accounts.contains { Quoting.identifier($0.user) + "@" + Quoting.identifier($0.host ?? "%") == account }
+        statement.accounts.contains {
+            Quoting.identifier($0.user) + "@" + Quoting.identifier($0.host ?? "%") == account
+        }
     }
 
     static func isImported(database: String, table: String) -> Bool {
@@ -75,12 +78,15 @@ struct SourceStatement: Equatable {
     private var namesReservedAccount: Bool {
         statement.mentions { $0.hasPrefix("ddbnode_") || $0 == "current_user" }
             || statement.accounts.contains {
-                Self.installationUsers.contains($0.user.lowercased()) && Self.localHosts.contains($0.host?.lowercased() ?? "")
+                Self.installationUsers.contains($0.user.lowercased())
+                    && Self.localHosts.contains($0.host?.lowercased() ?? "")
             }
     }
 
     private var changesSystemTable: Bool {
-        guard statement.verb != "rename", let object = statement.objects.first, let table = object.table else { return false }
+        guard statement.verb != "rename", let object = statement.objects.first, let table = object.table else {
+            return false
+        }
         return !Self.isImported(database: object.database, table: table)
     }
 }

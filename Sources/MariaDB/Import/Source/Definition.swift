@@ -10,7 +10,8 @@ struct Definition: Equatable, Sendable {
         case view = "VIEW", trigger = "TRIGGER", event = "EVENT"
     }
 
-    /// Tables of these engines become InnoDB tables, because only those can commit rows together with the source's position.
+    /// Tables of these engines become InnoDB tables, because only those can commit rows together with the source's
+    /// position.
     static let convertedEngines: [String] = ["MyISAM", "Aria", "MEMORY", "ARCHIVE", "CSV"]
 
     let kind: Kind
@@ -32,18 +33,25 @@ struct Definition: Equatable, Sendable {
     static func list(on server: BlockingConnection) throws(OperationFailure) -> [Definition] {
         let queries = [
             ("'DATABASE', SCHEMA_NAME, ''", "SCHEMATA", "SCHEMA_NAME", "2"),
-            ("IF(TABLE_TYPE IN ('VIEW', 'SEQUENCE'), TABLE_TYPE, 'TABLE'), TABLE_SCHEMA, TABLE_NAME", "TABLES", "TABLE_SCHEMA", "2, 3"),
+            (
+                "IF(TABLE_TYPE IN ('VIEW', 'SEQUENCE'), TABLE_TYPE, 'TABLE'), TABLE_SCHEMA, TABLE_NAME", "TABLES",
+                "TABLE_SCHEMA", "2, 3"
+            ),
             ("ROUTINE_TYPE, ROUTINE_SCHEMA, ROUTINE_NAME", "ROUTINES", "ROUTINE_SCHEMA", "2, 3"),
             ("'TRIGGER', TRIGGER_SCHEMA, TRIGGER_NAME", "TRIGGERS", "TRIGGER_SCHEMA", "ACTION_ORDER, 2, 3"),
             ("'EVENT', EVENT_SCHEMA, EVENT_NAME", "EVENTS", "EVENT_SCHEMA", "2, 3"),
         ]
         var rows: [[String]] = []
         for (fields, view, database, order) in queries {
-            rows += try server.textRows("SELECT \(fields) FROM information_schema.\(view) WHERE \(Table.isImported(database)) ORDER BY \(order)")
+            rows += try server.textRows(
+                "SELECT \(fields) FROM information_schema.\(view) WHERE \(Table.isImported(database)) ORDER BY \(order)"
+            )
         }
         // A file system's lost+found appears as a database.
         return Kind.allCases.flatMap { kind in
-            rows.filter { $0[0] == kind.rawValue && !$0[1].hasPrefix("#mysql50#") }.map { Definition(kind: kind, database: $0[1], name: $0[2]) }
+            rows.filter { $0[0] == kind.rawValue && !$0[1].hasPrefix("#mysql50#") }.map {
+                Definition(kind: kind, database: $0[1], name: $0[2])
+            }
         }
     }
 
@@ -60,11 +68,14 @@ struct Definition: Equatable, Sendable {
             case .database, .sequence, .table: (1, [:])
             case .view: (1, ["collation_connection": 3])
             case .event: (3, ["sql_mode": 1, "time_zone": 2, "collation_connection": 5])
-            case .package, .packageBody, .function, .procedure, .trigger: (2, ["sql_mode": 1, "collation_connection": 4])
+            case .package, .packageBody, .function, .procedure, .trigger:
+                (2, ["sql_mode": 1, "collation_connection": 4])
             }
         sql = DDLText(row, column: columns.statement)
         session = columns.session.mapValues { String(decoding: $0 < row.count ? row[$0] ?? [] : [], as: UTF8.self) }
-        guard !sql.bytes.isEmpty else { throw OperationFailure("the source hides the definition of the \(label); grant the account SELECT ON *.*") }
+        guard !sql.bytes.isEmpty else {
+            throw OperationFailure("the source hides the definition of the \(label); grant the account SELECT ON *.*")
+        }
         if kind == .table || kind == .sequence { sql = sql.editing(Self.withInnoDB) }
         guard !source.isMariaDB else { return }
         sql = sql.editing(Self.withMariaDBCollations)
@@ -75,16 +86,20 @@ struct Definition: Equatable, Sendable {
     static func withInnoDB(_ sql: String) -> String {
         convertedEngines.reduce(sql) { sql, engine in
             guard let options = sql.firstRange(of: "\n) ENGINE=" + engine) else {
-                return sql.hasPrefix("CREATE SEQUENCE") ? sql.replacing(" ENGINE=" + engine, with: " ENGINE=InnoDB") : sql
+                return sql.hasPrefix("CREATE SEQUENCE")
+                    ? sql.replacing(" ENGINE=" + engine, with: " ENGINE=InnoDB") : sql
             }
             let rest = String(sql[options.upperBound...]).replacing(" ENGINE = " + engine, with: " ENGINE = InnoDB")
-            return sql[..<options.lowerBound] + "\n) ENGINE=InnoDB" + rest.replacing(/\x20(ROW_FORMAT=(FIXED|PAGE)|TRANSACTIONAL=\d)/, with: "")
+            return sql[..<options.lowerBound] + "\n) ENGINE=InnoDB"
+                + rest.replacing(/\x20(ROW_FORMAT=(FIXED|PAGE)|TRANSACTIONAL=\d)/, with: "")
         }
     }
 
     /// MySQL's 0900 collations do not pad, and implement an earlier version of the same algorithm.
     static func withMariaDBCollations(_ sql: String) -> String {
-        sql.replacing("utf8mb4_0900_bin", with: "utf8mb4_nopad_bin").replacing(/utf8mb4_(?:[a-z]+_){0,2}0900_(a[is]_c[is])(?:_ks)?/) {
+        sql.replacing("utf8mb4_0900_bin", with: "utf8mb4_nopad_bin").replacing(
+            /utf8mb4_(?:[a-z]+_){0,2}0900_(a[is]_c[is])(?:_ks)?/
+        ) {
             "utf8mb4_uca1400_nopad_\($0.1)"
         }
     }
@@ -95,7 +110,9 @@ struct Definition: Equatable, Sendable {
             try target.run("DROP DATABASE IF EXISTS \(quotedName)")
             return try target.run(bytes: sql.bytes)
         }
-        let defaults = ["sql_mode": "NO_ENGINE_SUBSTITUTION", "time_zone": "+00:00", "collation_connection": "utf8mb4_general_ci"]
+        let defaults = [
+            "sql_mode": "NO_ENGINE_SUBSTITUTION", "time_zone": "+00:00", "collation_connection": "utf8mb4_general_ci",
+        ]
         let assignments = defaults.merging(session) { $1 }.map { "\($0)=\(Quoting.stringLiteral($1))" }
         try target.run("USE \(Quoting.identifier(database))", "SET SESSION " + assignments.joined(separator: ", "))
         try target.run(bytes: sql.bytes)

@@ -1,11 +1,15 @@
 import BlockingClient
 
-/// A position in the source's binlog. It is a file and an offset, because those are one sequence even with several GTID domains or Galera.
+/// A position in the source's binlog. It is a file and an offset, because those are one sequence even with several GTID
+/// domains or Galera.
 struct SourcePosition: Comparable, CustomStringConvertible, Sendable {
     var file: String
     var offset: UInt32
 
-    init(file: String, offset: UInt32) { (self.file, self.offset) = (file, offset) }
+    init(file: String, offset: UInt32) {
+        self.file = file
+        self.offset = offset
+    }
 
     init?(_ text: String) {
         guard let colon = text.lastIndex(of: ":"), let offset = UInt32(text[colon...].dropFirst()) else { return nil }
@@ -14,7 +18,8 @@ struct SourcePosition: Comparable, CustomStringConvertible, Sendable {
 
     /// Reads the current end of a MariaDB server's binlog.
     init(endOf source: BlockingConnection) throws(OperationFailure) {
-        guard let row = try source.textRows("SHOW MASTER STATUS").first, row.count >= 2, let offset = UInt32(row[1]) else {
+        guard let row = try source.textRows("SHOW MASTER STATUS").first, row.count >= 2, let offset = UInt32(row[1])
+        else {
             throw OperationFailure("the source writes no binlog; ddbnode import check shows how to turn it on")
         }
         self.init(file: row[0], offset: offset)
@@ -24,5 +29,7 @@ struct SourcePosition: Comparable, CustomStringConvertible, Sendable {
 
     private var fileNumber: Int { file.split(separator: ".").last.flatMap { Int($0) } ?? 0 }
 
-    static func < (left: Self, right: Self) -> Bool { (left.fileNumber, left.offset) < (right.fileNumber, right.offset) }
+    static func < (left: Self, right: Self) -> Bool {
+        (left.fileNumber, left.offset) < (right.fileNumber, right.offset)
+    }
 }

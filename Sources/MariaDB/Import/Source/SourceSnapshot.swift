@@ -11,7 +11,8 @@ final class SourceSnapshot: Sendable {
     private let lockHolder: BlockingConnection
 
     init(_ server: ImportSource, tables: [Table], timeoutSeconds: UInt32) throws(OperationFailure) {
-        (transaction, lockHolder) = (try server.connect(timeoutSeconds: timeoutSeconds), try server.connect(timeoutSeconds: timeoutSeconds))
+        transaction = try server.connect(timeoutSeconds: timeoutSeconds)
+        lockHolder = try server.connect(timeoutSeconds: timeoutSeconds)
         let locked = tables.filter { !$0.isTransactional }.map { $0.quotedName + " READ" }
         if !locked.isEmpty { try lockHolder.run("LOCK TABLES " + locked.joined(separator: ", ")) }
         try transaction.run("START TRANSACTION WITH CONSISTENT SNAPSHOT", "SAVEPOINT start")
@@ -23,7 +24,8 @@ final class SourceSnapshot: Sendable {
 
     func connection(for table: Table) -> BlockingConnection { table.isTransactional ? transaction : lockHolder }
 
-    /// Releases the metadata locks of the tables that have been read. DDL would wait for them, and the source's clients behind the DDL.
+    /// Releases the metadata locks of the tables that have been read. DDL would wait for them, and the source's clients
+    /// behind the DDL.
     func releaseTables() throws(OperationFailure) { try transaction.run("ROLLBACK TO SAVEPOINT start") }
 
     func unlock() throws(OperationFailure) { try lockHolder.run("UNLOCK TABLES") }

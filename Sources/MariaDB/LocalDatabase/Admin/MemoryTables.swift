@@ -46,8 +46,11 @@ package import NodeLogging
 
     package init(_ loop: EventLoop, log: NodeLog, isServingMaster: @escaping @LoopActor () -> Bool, isChangingMaster: @escaping @LoopActor () -> Bool)
     {
-        (self.loop, self.log, connection) = (loop, log, ControlConnection(loop))
-        (self.isServingMaster, self.isChangingMaster) = (isServingMaster, isChangingMaster)
+        self.loop = loop
+        self.log = log
+        connection = ControlConnection(loop)
+        self.isServingMaster = isServingMaster
+        self.isChangingMaster = isChangingMaster
     }
 
     /// On a master, replicates the contents of its MEMORY tables to all nodes.

@@ -34,7 +34,10 @@ package import NodeLogging
     private let database: LocalDatabase
     private let log: NodeLog
 
-    package init(_ database: LocalDatabase, _ log: NodeLog) { (self.database, self.log) = (database, log) }
+    package init(_ database: LocalDatabase, _ log: NodeLog) {
+        self.database = database
+        self.log = log
+    }
 
     /// Health reports a failure, which does not stop the node, because most columns have a key that refuses a repeated value.
     package func run(_ done: @escaping @LoopActor () -> Void) {

@@ -27,8 +27,10 @@ package struct TableKeys: Equatable, Sendable {
     ///   - columns: for each stored column its name, its type, and its length in characters and in bytes.
     ///   - indexes: for each B-tree index its first column, and whether it is unique and NOT NULL.
     package init(table: [String?], columns: [[String?]], indexes: [[String?]]) {
-        (rowCount, isInnoDB) = (table[1].flatMap { Int($0) } ?? 0, table[0] == "InnoDB")
-        (hasUniqueKey, hasAnyIndex) = (indexes.contains { $0[1] == "1" }, !indexes.isEmpty)
+        rowCount = table[1].flatMap { Int($0) } ?? 0
+        isInnoDB = table[0] == "InnoDB"
+        hasUniqueKey = indexes.contains { $0[1] == "1" }
+        hasAnyIndex = !indexes.isEmpty
         // The server would drop the index of a foreign key in favor of a new one that begins with the same column.
         let leading = Set(indexes.map { $0[0] })
         let usable = columns.filter { column in !Self.spatialTypes.contains { column[1]?.contains($0) == true } }

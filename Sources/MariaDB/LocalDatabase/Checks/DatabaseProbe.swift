@@ -64,7 +64,8 @@ package import MariaDBConnector
 
     private func sendPing() {
         guard isUp, isPingAnswered else { return }
-        (isPingAnswered, pingSentMs) = (false, EventLoop.nowMs())
+        isPingAnswered = false
+        pingSentMs = EventLoop.nowMs()
         connection.query("DO 0") { [weak self] _ in self?.isPingAnswered = true }
     }
 

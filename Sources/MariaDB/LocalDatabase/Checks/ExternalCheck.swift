@@ -10,7 +10,9 @@ import MariaDBServer
     private let role: Role
 
     package init(_ database: LocalDatabase, _ server: ServerSupport, role: Role) {
-        (control, self.serverSupport, self.role) = (database.control, server, role)
+        control = database.control
+        self.serverSupport = server
+        self.role = role
     }
 
     /// Calls `done` with every problem and its remedy.

@@ -39,7 +39,10 @@ package import NodeLogging
     private var lastRunMs = 0
     private var damagedTables: [(table: Table, error: UInt32)] = []
 
-    package init(_ loop: EventLoop, log: NodeLog) { (connection, self.log) = (ControlConnection(loop), log) }
+    package init(_ loop: EventLoop, log: NodeLog) {
+        connection = ControlConnection(loop)
+        self.log = log
+    }
 
     /// A sentence for `health`; nil if every table is readable.
     package var healthProblem: String? {
@@ -57,12 +60,19 @@ package import NodeLogging
         target = new
         // The short timeout skips a table that another session has locked.
         target?.setupStatements.append("SET SESSION lock_wait_timeout=1")
-        (isRunning, isScanDue, hasScanned, isAfterCrash, damagedTables) = (false, true, false, afterCrash, [])
+        isRunning = false
+        isScanDue = true
+        hasScanned = false
+        isAfterCrash = afterCrash
+        damagedTables = []
         connection.setTarget(nil)
     }
 
     /// Call this when a client's statement has failed on a damaged table.
-    package func requestScanAfterDamage() { (isScanDue, isAfterCrash) = (true, true) }
+    package func requestScanAfterDamage() {
+        isScanDue = true
+        isAfterCrash = true
+    }
 
     /// Starts a full scan, or a recheck of the damaged tables, if one is due.
     package func runDueChecks() {
@@ -102,14 +112,16 @@ package import NodeLogging
 
     /// - Parameter found: the damaged tables, or nil if the run was interrupted. A full scan then follows.
     private func finishRun(_ found: [(table: Table, error: UInt32)]?) {
-        (isRunning, lastRunMs) = (false, EventLoop.nowMs())
+        isRunning = false
+        lastRunMs = EventLoop.nowMs()
         connection.setTarget(nil)
         guard let found else { return isScanDue = true }
         let known = Set(damagedTables.map(\.table.name))
         for entry in found.lazy.filter({ !known.contains($0.table.name) }).prefix(Self.namesShownMax) {
             log.logAndAudit("a table is unreadable", ["table": entry.table.name, "error_number": "\(entry.error)"], as: .error)
         }
-        (damagedTables, hasScanned) = (found, true)
+        damagedTables = found
+        hasScanned = true
     }
 
     private func query(_ sql: String, _ done: @escaping @LoopActor (Result<SmallResult, DatabaseError>) -> Void) {

@@ -18,7 +18,10 @@ package struct NativePasswordResponse {
     package let salts: [[UInt8]]
     package let answer: [UInt8]
 
-    package init(salts: [[UInt8]], answer: [UInt8]) { (self.salts, self.answer) = (salts, answer) }
+    package init(salts: [[UInt8]], answer: [UInt8]) {
+        self.salts = salts
+        self.answer = answer
+    }
 
     /// Returns the SHA-1 of the password if the response matches one of `hashes`.
     /// - Parameter hashes: the account's password hashes, as stored in its `CREATE USER` statement.

@@ -26,7 +26,10 @@ final class PacketLogin: ChannelHandler {
     init(
         _ loop: EventLoop, _ target: DatabaseTarget, _ relay: (any LoginRelay)?, done: @escaping (Result<AuthenticatedSocket, DatabaseError>) -> Void
     ) {
-        (self.loop, self.target, self.relay, self.done) = (loop, target, relay, done)
+        self.loop = loop
+        self.target = target
+        self.relay = relay
+        self.done = done
         isRelayed = relay != nil
         var capabilities = Self.capabilities
         if target.allowsMultiStatements { capabilities.insert(.multiStatements) }

@@ -39,7 +39,8 @@ package final class BinlogRelay: ChannelHandler {
         _ loop: EventLoop, _ target: DatabaseTarget, _ variables: ReplicaVariables, registration: [UInt8]?, dump: [UInt8],
         for owner: any BinlogRelayOwner
     ) {
-        (self.dumpCommand, self.owner) = (dump, owner)
+        self.dumpCommand = dump
+        self.owner = owner
         var target = target
         target.setupStatements += variables.replayStatements
         connectAttempt = MariaDBConnection.open(loop, target, for: self) { this, result in
@@ -80,7 +81,9 @@ package final class BinlogRelay: ChannelHandler {
         if piece.isFirst {
             switch filter.verdict(piece.bytes) {
             case .send: isDroppingEvent = false
-            case .drop: (isDroppingEvent, heldAnnotation) = (true, nil)
+            case .drop:
+                isDroppingEvent = true
+                heldAnnotation = nil
             case .neutralize where piece.isLast:
                 if !forward(DumpFilter.neutralized(piece.bytes) { Digests.crc32(0, $0) }) { pause() }
                 return

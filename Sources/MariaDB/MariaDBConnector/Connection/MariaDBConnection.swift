@@ -243,7 +243,8 @@ package final class MariaDBConnection: ChannelHandler {
 
     private func handlePrepared(_ statement: PreparedStatement, _ sink: any ResultSink<DatabaseError>) {
         if case .preparation(let here) = requests.firstKind {
-            (here.id, here.columns) = (statement.id, statement.columns)
+            here.id = statement.id
+            here.columns = statement.columns
             cacheStatement(here)
         }
         finishRequest()

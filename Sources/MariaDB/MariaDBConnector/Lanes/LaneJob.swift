@@ -9,7 +9,9 @@ package final class LaneJob: ResultSink {
         let sink: any ResultSink<DatabaseError>
 
         package init(_ sql: [UInt8], as form: StatementForm = .text, _ sink: any ResultSink<DatabaseError>) {
-            (self.sql, self.form, self.sink) = (sql, form, sink)
+            self.sql = sql
+            self.form = form
+            self.sink = sink
         }
     }
 

@@ -46,7 +46,8 @@ struct IdleConnections {
     /// Clears the reservation and the last user of the connections that `session` used last, because that session has ended.
     func clearReservations(by session: UInt64) {
         for entry in entries where entry.connection.residue.lastSessionID == session {
-            (entry.connection.residue.isReserved, entry.connection.residue.lastSessionID) = (false, 0)
+            entry.connection.residue.isReserved = false
+            entry.connection.residue.lastSessionID = 0
         }
     }
 

@@ -62,7 +62,8 @@ final class QueryKiller {
             failedConnectCount += 1
             // Give up. The statements then end at their own timeout.
             guard failedConnectCount < Self.attemptsMax else {
-                (pendingConnectionIDs, failedConnectCount) = ([], 0)
+                pendingConnectionIDs = []
+                failedConnectCount = 0
                 return
             }
             retryTimer = loop.after(milliseconds: Self.retryMs) { [weak self] in

@@ -34,7 +34,10 @@ import SystemIO
         _ context: NodeContext, duty: @escaping @LoopActor () -> ClusterSettingsKeeper.Duty, mysqlAddress: @escaping @LoopActor () -> NodeAddress?,
         changed: @escaping @LoopActor () -> Void
     ) {
-        (self.context, self.duty, self.mysqlAddress, self.changed) = (context, duty, mysqlAddress, changed)
+        self.context = context
+        self.duty = duty
+        self.mysqlAddress = mysqlAddress
+        self.changed = changed
     }
 
     var writeRefusal: ReplyError? {
@@ -77,7 +80,8 @@ import SystemIO
         guard duty() == .master else { throw ReplyError(.notMaster, "only a master that accepts writes runs an import") }
         guard let request = ImportRequest(action, message: message) else { throw ReplyError(.badRequest, "the request names no source") }
         if worker == nil { try startWorker() }
-        (requestCount, lastRequestMs) = (requestCount + 1, EventLoop.nowMs())
+        requestCount = requestCount + 1
+        lastRequestMs = EventLoop.nowMs()
         let number = requestCount
         guard requests.count < Self.requestsMax, worker?.send(ImportWorkerRequest(number: number, request)) == true else {
             throw ReplyError(.notReady, "the import's worker is busy; try again")

@@ -49,7 +49,8 @@ import SystemIO
                 for (name, value) in survey.variables { facts[.variable, name] = value }
                 for table in survey.keylessTables.prefix(Inspection.tablesListedMax) { facts[.keyless, table.name] = table.engine }
                 for table in survey.nonTransactionalTables.prefix(Inspection.tablesListedMax) { facts[.nonTransactional, table.name] = table.engine }
-                (facts[.keylessTableCount], facts[.nonTransactionalTableCount]) = (survey.keylessTables.count, survey.nonTransactionalTables.count)
+                facts[.keylessTableCount] = survey.keylessTables.count
+                facts[.nonTransactionalTableCount] = survey.nonTransactionalTables.count
                 for table in survey.divergingTables.prefix(Inspection.tablesListedMax) { facts[.diverging, table.name] = table.problem }
                 facts[.divergingTableCount] = survey.divergingTables.count
                 facts[.tableBytes] = survey.innoDBBytes

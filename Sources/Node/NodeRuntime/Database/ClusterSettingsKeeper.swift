@@ -39,7 +39,8 @@ import StatementGate
     private var blockedAssignments: [GlobalAssignment] = []
 
     init(_ context: NodeContext, delegate: any ClusterSettingsDelegate) {
-        (self.context, self.delegate) = (context, delegate)
+        self.context = context
+        self.delegate = delegate
         scheduleCheck()
     }
 
@@ -56,7 +57,10 @@ import StatementGate
     /// Nil means that the database is down.
     func setTarget(_ target: DatabaseTarget?) {
         admin.take()?.close()
-        (admin, lastCheck, lastError, blockedAssignments) = (target.map { SettingsAdmin(context.loop, $0) }, nil, nil, [])
+        admin = target.map { SettingsAdmin(context.loop, $0) }
+        lastCheck = nil
+        lastError = nil
+        blockedAssignments = []
     }
 
     /// Whether a check is running, which may write to the log.

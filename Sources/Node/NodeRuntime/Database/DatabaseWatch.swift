@@ -66,9 +66,12 @@ import Slave
     }
 
     func serverStarted() {
-        (accountsFingerprint, lastComparison, lastRefusedConnectionCount, isChecking, detectedChanges, accountsError) = (
-            nil, nil, nil, false, [], nil
-        )
+        accountsFingerprint = nil
+        lastComparison = nil
+        lastRefusedConnectionCount = nil
+        isChecking = false
+        detectedChanges = []
+        accountsError = nil
         foreignWrites = ForeignWrites()
     }
 
@@ -174,7 +177,8 @@ import Slave
             database.accounts.readFingerprint { [self] result in
                 guard case .success(let found) = result else { return }
                 if !replacing, found != accountsFingerprint { return restoreAccounts(replacing: true) }
-                (accountsFingerprint, lastComparison) = (found, nil)
+                accountsFingerprint = found
+                lastComparison = nil
                 supervisor.renewClientConnections()
             }
         }

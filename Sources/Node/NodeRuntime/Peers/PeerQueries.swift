@@ -23,7 +23,9 @@ import Telemetry
     private(set) lazy var processes = SingleFlight<[[String?]]>(context.loop, restMs: 0) { [unowned self] in collectProcesses($0) }
 
     init(_ context: NodeContext, _ clients: ClientLoops, address: @escaping @LoopActor (Member) -> NodeAddress) {
-        (self.context, self.clients, self.address) = (context, clients, address)
+        self.context = context
+        self.clients = clients
+        self.address = address
     }
 
     private var otherDataNodes: [Member] { context.membership.configuration.members.filter { $0.id != context.id && $0.kind != .witness } }

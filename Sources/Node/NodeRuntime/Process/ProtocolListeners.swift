@@ -35,7 +35,10 @@ import SystemIO
         EndpointVariables(socket: socketPath, host: addresses.first?.host ?? "", port: addresses.first?.port ?? 0)
     }
 
-    init(_ node: Node, _ front: ClientProtocol) { (self.node, self.clientProtocol) = (node, front) }
+    init(_ node: Node, _ front: ClientProtocol) {
+        self.node = node
+        self.clientProtocol = front
+    }
 
     /// - Parameter port: the port of the text protocol.
     /// - Returns: an error message if an explicitly configured address cannot be bound.

@@ -83,7 +83,8 @@ package func runNode(
         do {
             let process = try RunningProcess(try SharedSecret.loadOrCreate(settings, log: log), log, reload)
             current = process
-            (process.firstStart, process.node.reporter.hasFirstStartWork) = (firstStart, firstStart != nil)
+            process.firstStart = firstStart
+            process.node.reporter.hasFirstStartWork = firstStart != nil
             process.run(interrupted, ready)
         } catch {
             let explanation = (error as? StartProblem)?.explanation ?? (error as? SharedSecret.Problem)?.explanation ?? "\(error)"
@@ -128,7 +129,9 @@ package func runNode(
                 explanation: "the slow log or the audit log can't be written in \(directory.path): \(error.reason)", code: ExitCode.failed)
         }
         door.node = node
-        (mysql, masterPort, http) = (ProtocolListeners(node, .mysql), ProtocolListeners(node, .masterPort), ProtocolListeners(node, .http))
+        mysql = ProtocolListeners(node, .mysql)
+        masterPort = ProtocolListeners(node, .masterPort)
+        http = ProtocolListeners(node, .http)
         do throws(SystemError) {
             operatorListener = try Listener(loop, folder: directory.path, name: NodeEndpoint.socketName) { [node] descriptor in
                 node.clients.postToOperatorLoop { [peers = node.peers] in TextAcceptor($0, peers).acceptOperator(descriptor) }
@@ -144,8 +147,10 @@ package func runNode(
             ?? masterPort.open(node.context.isWitness ? .off : settings.mysql.masterListenMode, besides: listener.port)
             ?? http.open(settings.http.listenMode, besides: listener.port)
         if let problem { throw StartProblem(explanation: problem, code: ExitCode.failed) }
-        (node.reporter.mysqlAddress, node.reporter.httpAddress) = (settings.mysql.advertisedAddress ?? mysql.addresses.first, http.addresses.first)
-        (node.reporter.endpoints, node.reporter.masterPortAddress) = (mysql.endpoints, masterPort.addresses.first)
+        node.reporter.mysqlAddress = settings.mysql.advertisedAddress ?? mysql.addresses.first
+        node.reporter.httpAddress = http.addresses.first
+        node.reporter.endpoints = mysql.endpoints
+        node.reporter.masterPortAddress = masterPort.addresses.first
         log.notice(
             "listening", ["role": settings.role.rawValue, "address": "\(NodeAddress(host: host, port: listener.port))", "data": directory.path])
     }

@@ -76,6 +76,9 @@ import PeerTransport
 
     private func resetAfterRecovery() {
         if lastFailureState != nil { context.log.logAndAudit("the database does its work again") }
-        (lastFailureState, lastAttemptMs, hasTriedSwitchover, hasReportedNoCandidate) = (nil, nil, false, false)
+        lastFailureState = nil
+        lastAttemptMs = nil
+        hasTriedSwitchover = false
+        hasReportedNoCandidate = false
     }
 }

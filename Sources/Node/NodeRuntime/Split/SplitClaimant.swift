@@ -29,7 +29,10 @@ import SystemIO
     /// Whether new writes wait, because this master gives way if none has been made.
     private(set) var delaysWrites: Bool = false { didSet { clients.nodeChanged() } }
 
-    init(_ party: SplitParty, clients: @escaping @LoopActor () -> ClientLoops) { (self.party, clientLoops) = (party, clients) }
+    init(_ party: SplitParty, clients: @escaping @LoopActor () -> ClientLoops) {
+        self.party = party
+        clientLoops = clients
+    }
 
     private var context: NodeContext { party.context }
     private var elections: ElectionDriver { party.elections }

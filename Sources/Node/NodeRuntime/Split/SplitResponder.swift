@@ -18,7 +18,10 @@ import PeerTransport
     private var tenure: Tenure
     private var refusedClaim: (master: NodeID, atMs: Int)?
 
-    init(_ party: SplitParty) { (self.party, tenure) = (party, Tenure(electionTimeoutMs: party.elections.electionTimeoutMs)) }
+    init(_ party: SplitParty) {
+        self.party = party
+        tenure = Tenure(electionTimeoutMs: party.elections.electionTimeoutMs)
+    }
 
     private var context: NodeContext { party.context }
     private var elections: ElectionDriver { party.elections }

@@ -57,7 +57,8 @@ package final class ChildProcess {
         while true {
             // Without a pidfd, poll once a second.
             let pollUntilMs: UInt64 = descriptor < 0 ? min(untilMs, MonotonicClock.nowMs() + 1000) : untilMs
-            let wait: WaitOutcome = .waitForFirst(stop: stop, exitOf: descriptor, readable: readable, untilMs: pollUntilMs)
+            let wait: WaitOutcome = .waitForFirst(
+                stop: stop, exitOf: descriptor, readable: readable, untilMs: pollUntilMs)
             if hasEnded { return .exit }
             guard wait == .exit || wait == .timeout && MonotonicClock.nowMs() < untilMs else { return wait }
             // A library closed the pidfd by mistake. Its number may belong to another file by now, so it stays open.

@@ -43,7 +43,9 @@ package final class PipeEnd {
     package func makeNonBlocking() { _ = fcntl(descriptor, F_SETFL, fcntl(descriptor, F_GETFL) | Int32(O_NONBLOCK)) }
 
     /// Reads the available bytes, waiting until there is at least one. The end must be non-blocking.
-    package func read(into bytes: UnsafeMutableRawBufferPointer, stop: StopRequest) throws(SystemError) -> TransferResult {
+    package func read(into bytes: UnsafeMutableRawBufferPointer, stop: StopRequest) throws(SystemError)
+        -> TransferResult
+    {
         try transfer("read", stop, POLLIN) { Glibc.read(descriptor, bytes.baseAddress, bytes.count) }
     }
 

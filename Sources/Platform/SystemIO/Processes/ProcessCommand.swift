@@ -48,7 +48,9 @@ package struct ProcessCommand: Sendable {
         var next: UnsafeMutablePointer<UnsafeMutablePointer<CChar>?> = environ
         while let entry = next.pointee {
             let name: String = String(String(cString: entry).unicodeScalars.prefix { $0 != "=" })
-            if changes[name] == nil { entries.append(Array(UnsafeBufferPointer(start: entry, count: strlen(entry) + 1))) }
+            if changes[name] == nil {
+                entries.append(Array(UnsafeBufferPointer(start: entry, count: strlen(entry) + 1)))
+            }
             next += 1
         }
         return entries

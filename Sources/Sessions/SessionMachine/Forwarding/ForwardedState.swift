@@ -33,7 +33,11 @@ package struct ForwardedState {
     var mayHaveLastValues: Bool { lastWritePosition > .start || pins.contains(.lastValues) }
 
     mutating func connectionClosed() {
-        (pins, lexicalMode, preparedStatements, hasMasterOnlySettings, transactionWrites) = ([], nil, PreparedStatements(), false, [])
+        pins = []
+        lexicalMode = nil
+        preparedStatements = PreparedStatements()
+        hasMasterOnlySettings = false
+        transactionWrites = []
         diagnosticsLossCount += 1
     }
 }
@@ -54,7 +58,10 @@ package struct MasterSessionReport: Equatable {
         package var partialEffects: PartialEffects?
 
         package init(hasUncopiedVariables: Bool, lastInsertID: UInt64, settings: [SessionSetting], values: PinnedValues = PinnedValues()) {
-            (self.hasUncopiedVariables, self.lastInsertID, self.settings, self.values) = (hasUncopiedVariables, lastInsertID, settings, values)
+            self.hasUncopiedVariables = hasUncopiedVariables
+            self.lastInsertID = lastInsertID
+            self.settings = settings
+            self.values = values
         }
     }
 
@@ -63,7 +70,10 @@ package struct MasterSessionReport: Equatable {
         package let database: [UInt8]?
         package let lastWrite: Position
 
-        package init(database: [UInt8]?, lastWrite: Position) { (self.database, self.lastWrite) = (database, lastWrite) }
+        package init(database: [UInt8]?, lastWrite: Position) {
+            self.database = database
+            self.lastWrite = lastWrite
+        }
     }
 
     package var pins: PinReasons
@@ -71,6 +81,8 @@ package struct MasterSessionReport: Equatable {
     package var details: Details?
 
     package init(pins: PinReasons, lexicalMode: LexicalMode, details: Details? = nil) {
-        (self.pins, self.lexicalMode, self.details) = (pins, lexicalMode, details)
+        self.pins = pins
+        self.lexicalMode = lexicalMode
+        self.details = details
     }
 }

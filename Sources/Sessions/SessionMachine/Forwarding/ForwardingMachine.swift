@@ -34,7 +34,10 @@ package struct ForwardingMachine {
         let database: [UInt8]?
 
         package init(_ session: borrowing SessionState, hasAccount: Bool) {
-            (self.hasAccount, options, isDriver, database) = (hasAccount, session.loginOptions, session.isDriverClient, session.local.database)
+            self.hasAccount = hasAccount
+            options = session.loginOptions
+            isDriver = session.isDriverClient
+            database = session.local.database
         }
     }
 
@@ -188,7 +191,9 @@ package struct ForwardingMachine {
     package mutating func variablesCarried(_ report: MasterSessionReport) {
         guard let details = report.details, !details.hasUncopiedVariables else { return }
         recordMastersSettings(details.settings)
-        (session.pins, session.hasMasterOnlySettings, hasCarriedVariables) = (report.pins, false, true)
+        session.pins = report.pins
+        session.hasMasterOnlySettings = false
+        hasCarriedVariables = true
         session.diagnosticsLossCount += 1
     }
 
@@ -208,12 +213,16 @@ package struct ForwardingMachine {
         let pins = report.pins
         // An error from the master's node may mean that the session's database connection there was lost, although this connection is intact.
         if case .node? = current.error?.code { unrecordedLostPins.formUnion(session.masterOnlyPins.subtracting(pins)) }
-        (session.pins, session.lexicalMode, reportedDetails) = (pins, report.lexicalMode, report.details)
+        session.pins = pins
+        session.lexicalMode = report.lexicalMode
+        reportedDetails = report.details
         session.transactionWrites = report.details?.writes ?? (pins.contains(.transaction) ? .unreported : [])
         if current.error?.code == .node(.connectionLost), pins.isEmpty {
             session.diagnosticsLossCount += 1
             replayProgress.databaseStateLost()
-            (session.isAutocommitOff, session.preparedStatements, session.hasMasterOnlySettings) = (false, PreparedStatements(), false)
+            session.isAutocommitOff = false
+            session.preparedStatements = PreparedStatements()
+            session.hasMasterOnlySettings = false
         }
         currentExchange?.steps.removeFirst()
         if case .commitID(let id) = step { return commitIDStored(id, error: current.error) }
@@ -247,7 +256,8 @@ package struct ForwardingMachine {
         if error?.code == .node(.notMaster) { return abandonConnection(reason: "the node there is no longer master") }
         guard var error, !session.pins.contains(.transaction) else { return sendNextStep() }
         if error.code == .node(.connectionLost) { return finishExchange(.stateLost) }
-        (unrecordedLostPins, error.isRolledBack) = ([], true)
+        unrecordedLostPins = []
+        error.isRolledBack = true
         return finishExchange(.rejected(error))
     }
 
@@ -331,7 +341,10 @@ package struct ForwardingMachine {
 
     private mutating func resetConnectionState() {
         if session.pins.contains(.advisoryLocks) { hasLostNamedLocks = true }
-        (connectionPhase, replayProgress, reportedDetails, masterLevel) = (.closed, ReplayProgress(), nil, .statements)
+        connectionPhase = .closed
+        replayProgress = ReplayProgress()
+        reportedDetails = nil
+        masterLevel = .statements
         session.connectionClosed()
     }
 
@@ -356,19 +369,23 @@ package struct ForwardingMachine {
     /// Drops the connection and the recorded settings. The last write position is kept, so that the session's reads still see its writes.
     mutating func forgetSettings() {
         resetConnectionState()
-        (session.isAutocommitOff, session.isLossUnreported) = (false, false)
+        session.isAutocommitOff = false
+        session.isLossUnreported = false
         session.settings.removeAll()
     }
 
     /// Drops the connection and all state but the settings and the last write position.
     mutating func rewind(to settings: SessionSettings) {
         forgetSettings()
-        (session.settings, unrecordedLostPins, currentExchange) = (settings, [], nil)
+        session.settings = settings
+        unrecordedLostPins = []
+        currentExchange = nil
     }
 
     /// Called when the outcome of a lost COMMIT is known. If other state was lost too, the next statement reports that.
     mutating func commitResolved(lostOtherState: Bool) {
-        (unrecordedLostPins, session.isLossUnreported) = (lostOtherState ? .unknownState : [], lostOtherState)
+        unrecordedLostPins = lostOtherState ? .unknownState : []
+        session.isLossUnreported = lostOtherState
     }
 
     mutating func autocommitChanged(isOff: Bool) { session.isAutocommitOff = isOff }

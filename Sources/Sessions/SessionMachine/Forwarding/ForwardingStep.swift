@@ -70,7 +70,11 @@ struct ReplayProgress {
     }
 
     /// Called when the master has lost the session's database connection. Only the login and the options remain there.
-    mutating func databaseStateLost() { (database, settingsVersion, isAutocommitOff) = (nil, 0, false) }
+    mutating func databaseStateLost() {
+        database = nil
+        settingsVersion = 0
+        isAutocommitOff = false
+    }
 
     mutating func recordSuccess(_ step: ForwardingStep) {
         switch step {

@@ -15,7 +15,11 @@ package struct ReplayMachine {
         package let form: StatementForm
         package let number: UInt64
 
-        package init(_ sql: [UInt8], _ form: StatementForm, number: UInt64) { (self.sql, self.form, self.number) = (sql, form, number) }
+        package init(_ sql: [UInt8], _ form: StatementForm, number: UInt64) {
+            self.sql = sql
+            self.form = form
+            self.number = number
+        }
     }
 
     package enum Action: Equatable {
@@ -74,7 +78,12 @@ package struct ReplayMachine {
 
     /// - Parameter hasID: whether the client gave the transaction an ID, which means that it retries by itself.
     package mutating func statementReceived(_ new: Request, hasID: Bool) {
-        (phase, request, classification, hasExecuted, hasClientID, attemptCount) = (.running, new, nil, false, hasID, 0)
+        phase = .running
+        request = new
+        classification = nil
+        hasExecuted = false
+        hasClientID = hasID
+        attemptCount = 0
         if hasID { record = nil }
     }
 
@@ -112,7 +121,8 @@ package struct ReplayMachine {
             guard let error = reply.heldError else {
                 if hasExecuted, request?.form.isPreparation == false { hasLastStatementFailed = reply.error != nil }
                 extendRecord(reply, values, state)
-                (phase, request) = (.idle, nil)
+                phase = .idle
+                request = nil
                 return nil
             }
             // A transaction that has not written has nothing to commit.
@@ -179,13 +189,16 @@ package struct ReplayMachine {
     }
 
     private mutating func resume(isRepetition: Bool) -> [Action] {
-        (phase, hasExecuted) = (request == nil ? .idle : .running, false)
+        phase = request == nil ? .idle : .running
+        hasExecuted = false
         return [request.map { .resume($0, isRepetition: isRepetition) } ?? .finish(hasAnswered: false)]
     }
 
     /// Lets the error through. The session has recorded the loss already.
     private mutating func giveUp(_ error: ReplyError) -> [Action] {
-        (phase, request, record) = (.idle, nil, nil)
+        phase = .idle
+        request = nil
+        record = nil
         return [.send(error), .finish(hasAnswered: true)]
     }
 }

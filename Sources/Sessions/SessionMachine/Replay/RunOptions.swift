@@ -14,7 +14,9 @@ package struct PinnedValues: Equatable, Sendable {
     package var insertID: UInt64
 
     package init(unixTimeMicroseconds: UInt64 = 0, randomSeed: UInt64 = 0, insertID: UInt64 = 0) {
-        (self.unixTimeMicroseconds, self.randomSeed, self.insertID) = (unixTimeMicroseconds, randomSeed, insertID)
+        self.unixTimeMicroseconds = unixTimeMicroseconds
+        self.randomSeed = randomSeed
+        self.insertID = insertID
     }
 
     /// The statements to run before and after the client's statement. Nil if no value is pinned.
@@ -52,6 +54,8 @@ package struct RunOptions: Equatable, Sendable {
     package var missingCounts: EarlierCounts = []
 
     package init(pinnedValues: PinnedValues? = nil, isRepetition: Bool = false, outcomeID: TransactionID? = nil) {
-        (self.pinnedValues, self.isRepetition, self.outcomeID) = (pinnedValues, isRepetition, outcomeID)
+        self.pinnedValues = pinnedValues
+        self.isRepetition = isRepetition
+        self.outcomeID = outcomeID
     }
 }

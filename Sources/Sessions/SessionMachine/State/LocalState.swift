@@ -192,7 +192,8 @@ package struct LocalState {
     mutating func userVariablesCopied() {
         connection.pins.remove(.assignedVariables)
         connection.pins.insert(.variables)
-        (hasSetUserVariables, mayHaveRoutineState) = (false, false)
+        hasSetUserVariables = false
+        mayHaveRoutineState = false
     }
 
     /// The session has moved to another connection, or a query of the node's own has overwritten its warnings and counts.
@@ -229,9 +230,15 @@ package struct LocalState {
 
     package mutating func connectionLost() {
         unreportedLostPins.formUnion(pins)
-        (connection.pins, connection.hasWritten, connection.transactionWrites, connection.resources) = ([], false, [], HeldResources())
+        connection.pins = []
+        connection.hasWritten = false
+        connection.transactionWrites = []
+        connection.resources = HeldResources()
         connection.hasEarlySavepoint = false
-        (hasUncopyableSettings, hasSetUserVariables, mayHaveRoutineState, preparedStatements) = (false, false, false, PreparedStatements())
+        hasUncopyableSettings = false
+        hasSetUserVariables = false
+        mayHaveRoutineState = false
+        preparedStatements = PreparedStatements()
         diagnosticsLost()
     }
 

@@ -19,9 +19,17 @@ package struct SequenceValues {
 
     package func wereLastDrawn(awayFrom current: Place) -> Bool { place != nil && place != current }
 
-    package mutating func recordPossibleDraw(at current: Place) { (hasMoved, place) = (mayBeMissing(at: current), current) }
+    package mutating func recordPossibleDraw(at current: Place) {
+        hasMoved = mayBeMissing(at: current)
+        place = current
+    }
 
-    package mutating func masterChanged() { if mayExist { (place, mayHaveHiddenReaders) = (.anotherNode, true) } }
+    package mutating func masterChanged() {
+        if mayExist {
+            place = .anotherNode
+            mayHaveHiddenReaders = true
+        }
+    }
 
     package mutating func hiddenReadersRuledOut() { mayHaveHiddenReaders = false }
 }

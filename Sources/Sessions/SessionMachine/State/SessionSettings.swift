@@ -12,7 +12,10 @@ package struct SessionSetting: Equatable, Sendable {
     package let variables: Set<String>
     package let sql: [UInt8]
 
-    package init(_ variables: Set<String>, _ sql: [UInt8]) { (self.variables, self.sql) = (variables, sql) }
+    package init(_ variables: Set<String>, _ sql: [UInt8]) {
+        self.variables = variables
+        self.sql = sql
+    }
 }
 
 /// The values of a session's variables. Each was evaluated once, and every connection of the session receives a copy.
@@ -57,5 +60,8 @@ struct SessionSettings: Equatable {
     }
 
     mutating func remove(version: Int) { entries.removeAll { $0.version == version } }
-    mutating func removeAll() { (entries, waitTimeoutSeconds) = ([], nil) }
+    mutating func removeAll() {
+        entries = []
+        waitTimeoutSeconds = nil
+    }
 }

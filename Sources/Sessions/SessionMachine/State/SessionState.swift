@@ -66,7 +66,8 @@ package struct SessionState {
     // MARK: The client
 
     package mutating func sessionBegan(_ options: LoginOptions, isDriver: Bool, _ node: NodeConditions) {
-        (self.loginOptions, self.isDriverClient) = (options, isDriver)
+        self.loginOptions = options
+        self.isDriverClient = isDriver
         // The default does not apply to a forwarded session, because its slave sends the autocommit setting explicitly.
         isAutocommitOffPending = isDriver && !isForwarded && !node.defaultAutocommit
     }
@@ -90,8 +91,12 @@ package struct SessionState {
     /// Drops all state. The caller closes the connections.
     package mutating func reset(keepsLogin: Bool, _ node: NodeConditions) {
         local.reset(keepsLogin: keepsLogin)
-        (forwarding, diagnostics) = (ForwardingMachine(), DiagnosticsOrigin())
-        (transactionIDs, stateLoss, lastRanOnMaster, loginOptions.sqlMode) = (TransactionIDs(), nil, false, nil)
+        forwarding = ForwardingMachine()
+        diagnostics = DiagnosticsOrigin()
+        transactionIDs = TransactionIDs()
+        stateLoss = nil
+        lastRanOnMaster = false
+        loginOptions.sqlMode = nil
         sessionBegan(loginOptions, isDriver: isDriverClient, node)
     }
 
@@ -121,7 +126,10 @@ package struct SessionState {
 
     /// On the master: returns the details for a forwarded session's next report.
     package mutating func takeReportDetails() -> MasterSessionReport.Details {
-        defer { (unreportedSettings, hasUnreportedPartialEffects) = ([], false) }
+        defer {
+            unreportedSettings = []
+            hasUnreportedPartialEffects = false
+        }
         var details = MasterSessionReport.Details(
             hasUncopiedVariables: local.hasUnreplayableSettings, lastInsertID: local.lastInsertID, settings: unreportedSettings,
             values: lastPinnedValues)
@@ -284,7 +292,8 @@ package struct SessionState {
             if movesToMaster { forwarding.autocommitChanged(isOff: isAutocommitOff) }
             suspendConnection(autocommitOff: node.role == .master && isAutocommitOff, hadConnection: true)
         }
-        (connection.status, connection.isSQLAutoIsNullOn) = (.unpinned, false)
+        connection.status = .unpinned
+        connection.isSQLAutoIsNullOn = false
         return ([.suspendLocalConnection], nil)
     }
 
@@ -353,10 +362,15 @@ package struct SessionState {
         local.masterChanged()
         local.clearTransactionIDDoubt()
         brokenTransactionEnded()
-        (local.database, local.lastInsertID, local.savedRowCount) = (checkpoint.database, checkpoint.lastInsertID, nil)
+        local.database = checkpoint.database
+        local.lastInsertID = checkpoint.lastInsertID
+        local.savedRowCount = nil
         forwarding.rewind(to: checkpoint.settings)
-        (transactionIDs, stateLoss, seenRoleChangeCount) = (TransactionIDs(), nil, node.roleChangeCount)
-        (isAutocommitOffPending, isHeldForSwitchover) = (checkpoint.isAutocommitOff, false)
+        transactionIDs = TransactionIDs()
+        stateLoss = nil
+        seenRoleChangeCount = node.roleChangeCount
+        isAutocommitOffPending = checkpoint.isAutocommitOff
+        isHeldForSwitchover = false
         return [.closeMasterConnection, .suspendLocalConnection, .closeLocalConnections, .expectLexicalMode(checkpoint.lexicalMode)]
     }
 
@@ -509,7 +523,8 @@ package struct SessionState {
         if succeeded, let database = statement.classification.database { local.database = database }
         let canCopySettings = local.pins.isEmpty || local.isPinnedOnlyBySettings
         guard let details = forwarding.statementEnded(statement, succeeded: succeeded, canCopySettings: canCopySettings) else { return [] }
-        (local.lastInsertID, lastPinnedValues) = (details.lastInsertID, details.values)
+        local.lastInsertID = details.lastInsertID
+        lastPinnedValues = details.values
         if statement.classification.database != nil, let effects = details.partialEffects { local.database = effects.database }
         guard !details.settings.isEmpty, canCopySettings, let mode = forwarding.session.lexicalMode else { return [] }
         suspendConnection(autocommitOff: false, hadConnection: true)
@@ -521,7 +536,8 @@ package struct SessionState {
         if let id = result.announcedLastInsertID ?? (result.insertID == 0 ? nil : result.insertID) { local.lastInsertID = id }
         // The warnings went with the master.
         diagnostics.statementRan(at: result.warningCount == 0 ? .local(local.diagnosticsLossCount) : .nowhere, setsFoundRows: false)
-        (lastRanOnMaster, local.savedRowCount) = (false, Int64(clamping: result.affectedRows))
+        lastRanOnMaster = false
+        local.savedRowCount = Int64(clamping: result.affectedRows)
     }
 
     /// Records the session state, if any, that was lost when a forwarded statement ended with this outcome.

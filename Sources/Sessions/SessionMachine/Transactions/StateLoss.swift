@@ -50,14 +50,19 @@ struct StateLoss {
 
     /// The loss of only a transaction, whose replay failed.
     init(unreported error: ReplyError) {
-        (awaitsRollback, wasAutocommitOff, errorCode, reportedInTurn, isCleanRollback) = (true, false, .connectionLost, 0, true)
+        awaitsRollback = true
+        wasAutocommitOff = false
+        errorCode = .connectionLost
+        reportedInTurn = 0
+        isCleanRollback = true
         unreportedError = error
     }
 
     /// Returns the error that tells the client of the loss, unless it knows already or rolls back anyway.
     mutating func report(to kind: @autoclosure () -> Classification?, inTurn current: UInt64) -> ReplyError? {
         guard let error = unreportedError.take(), kind()?.rollsBack != true else { return nil }
-        (reportedInTurn, awaitsRollback) = (current, kind()?.endsTransaction != true)
+        reportedInTurn = current
+        awaitsRollback = kind()?.endsTransaction != true
         return error
     }
 

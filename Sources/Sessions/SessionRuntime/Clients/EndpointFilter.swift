@@ -14,7 +14,8 @@ struct EndpointFilter {
     var columns: [ColumnDefinition] = []
 
     init(_ endpoints: EndpointVariables, database: DatabaseEndpoint?, isBinary: Bool) {
-        (self.endpoints, self.hasBinaryRows) = (endpoints, isBinary)
+        self.endpoints = endpoints
+        self.hasBinaryRows = isBinary
         databaseSocket = if case .socket(let path)? = database { Array(path.utf8) } else { nil }
     }
 

@@ -36,7 +36,8 @@ struct RequestPipeline {
         let fits =
             bytes <= Self.budgetExemptBytes || environment.sharedState.requestBytes - bytesChargedToBudget + bytes <= environment.allRequestBytesMax
         guard fits else { return appendMemoryError() }
-        (queuedBytes, lastReceivedNumber) = (queuedBytes + bytes, lastReceivedNumber + 1)
+        queuedBytes = queuedBytes + bytes
+        lastReceivedNumber = lastReceivedNumber + 1
         queuedRequests.append(request)
         if request.isLogin { hasQueuedLogin = true }
     }
@@ -50,7 +51,9 @@ struct RequestPipeline {
     mutating func beginNextRequest() -> ClientRequest? {
         guard let request = queuedRequests.popFirst() else { return nil }
         let bytes = request.byteCount
-        (queuedBytes, runningRequestBytes, lastBegunNumber) = (queuedBytes - bytes, runningRequestBytes + bytes, lastBegunNumber + 1)
+        queuedBytes = queuedBytes - bytes
+        runningRequestBytes = runningRequestBytes + bytes
+        lastBegunNumber = lastBegunNumber + 1
         return request
     }
 
@@ -71,7 +74,9 @@ struct RequestPipeline {
     var isOverBudget: Bool { bytesChargedToBudget > 0 && environment.sharedState.requestBytes > environment.allRequestBytesMax }
 
     mutating func dropAll() {
-        (queuedRequests, queuedBytes, runningRequestBytes) = ([], 0, 0)
+        queuedRequests = []
+        queuedBytes = 0
+        runningRequestBytes = 0
         updateMemoryUsage(unreadBytes: 0)
     }
 }

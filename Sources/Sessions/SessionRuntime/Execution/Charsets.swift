@@ -28,7 +28,8 @@ struct LexicalModeCache {
         // The server reports only the variables that the session has changed.
         guard sqlMode != nil || charset != nil else { return defaultMode }
         if sqlMode != self.sqlMode || charset != self.charset {
-            (self.sqlMode, self.charset) = (sqlMode, charset)
+            self.sqlMode = sqlMode
+            self.charset = charset
             mode = sqlMode.map { LexicalMode(sqlMode: $0) } ?? defaultMode
             mode.charset = Charsets.parsingCharset(charset)
         }

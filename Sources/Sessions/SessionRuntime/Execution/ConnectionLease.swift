@@ -24,7 +24,10 @@ final class ConnectionLease {
     private let environment: SessionEnvironment
     private var commitCheckTimer: TimerID?
 
-    init(_ connection: MariaDBConnection, _ environment: SessionEnvironment) { (self.connection, self.environment) = (connection, environment) }
+    init(_ connection: MariaDBConnection, _ environment: SessionEnvironment) {
+        self.connection = connection
+        self.environment = environment
+    }
 
     /// Whether a variable differs from `variablesBefore`, apart from those that the node sets for single statements.
     var hasChangedVariables: Bool { !changedVariableNames.isEmpty }
@@ -35,7 +38,8 @@ final class ConnectionLease {
     }
 
     func end() {
-        (isActive, replyStream) = (false, nil)
+        isActive = false
+        replyStream = nil
         cancelCommitTimeoutCheck()
         environment.appliedPosition.cancel(quorumWait.take())
     }

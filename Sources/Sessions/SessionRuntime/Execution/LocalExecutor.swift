@@ -26,7 +26,9 @@ final class LocalExecutor: StatementExecutor {
     private var lastRepeatableRead: Statement?
 
     init(_ scope: SessionScope) {
-        (self.scope, connection, sharedReads) = (scope, SessionConnection(scope), SharedReads(scope))
+        self.scope = scope
+        connection = SessionConnection(scope)
+        sharedReads = SharedReads(scope)
         sharedReads.runOnOwnConnection = { [unowned self] in run($0) }
     }
 
@@ -35,9 +37,11 @@ final class LocalExecutor: StatementExecutor {
 
     var connectionFacts: LocalConnection {
         var facts = LocalConnection()
-        (facts.lexicalMode, facts.holdsServerLocks) = (connection.lexicalMode, privilegedConnections?.holdsLocks ?? false)
+        facts.lexicalMode = connection.lexicalMode
+        facts.holdsServerLocks = privilegedConnections?.holdsLocks ?? false
         guard let pinned = connection.pinnedConnection else { return facts }
-        (facts.status, facts.hasTransactionID) = (pinned.isOpen ? .pinned : .pinnedButClosed, pinned.transaction != nil)
+        facts.status = pinned.isOpen ? .pinned : .pinnedButClosed
+        facts.hasTransactionID = pinned.transaction != nil
         facts.isSQLAutoIsNullOn = environment.role == .slave && ["ON", "1"].contains(pinned.session.variables["sql_auto_is_null"])
         return facts
     }
@@ -46,9 +50,9 @@ final class LocalExecutor: StatementExecutor {
 
     func execute(_ execution: Execution, done: @escaping (ExecutionOutcome) -> Void) {
         var statement = LocalStatement(execution.statement, replies: scope.replies, done: done)
-        (statement.transactionIDPlan, statement.unknownTableError, statement.mayBeRerouted) = (
-            execution.transactionIDPlan, execution.unknownTableError, true
-        )
+        statement.transactionIDPlan = execution.transactionIDPlan
+        statement.unknownTableError = execution.unknownTableError
+        statement.mayBeRerouted = true
         statement.options = execution.options
         run(statement)
     }
@@ -248,7 +252,8 @@ final class LocalExecutor: StatementExecutor {
         connection.reset(keepsLogin: keepsLogin)
         closeSecondaryConnections()
         environment.pool.resetIdleConnections(leftBy: scope.identity.clientNumber)
-        (sharedReads.lastSharedStatement, lastRepeatableRead) = (nil, nil)
+        sharedReads.lastSharedStatement = nil
+        lastRepeatableRead = nil
     }
 
     func close() {

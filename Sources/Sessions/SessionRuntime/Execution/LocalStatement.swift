@@ -26,7 +26,9 @@ struct LocalStatement {
     var assignsThroughFunction = false
 
     init(_ statement: Statement, replies: any ReplySink, done: @escaping (ExecutionOutcome) -> Void) {
-        (self.statement, self.replies, self.onOutcome) = (statement, replies, done)
+        self.statement = statement
+        self.replies = replies
+        self.onOutcome = done
         mayRetry = statement.classification.statementClass == .read && statement.classification.statementCount == 1
     }
 

@@ -31,7 +31,9 @@ final class PrivilegedConnections {
     private var ranLastStatement = false
 
     init(_ scope: SessionScope, _ connections: SessionConnection, _ executor: LocalExecutor) {
-        (self.scope, self.connections, self.executor) = (scope, connections, executor)
+        self.scope = scope
+        self.connections = connections
+        self.executor = executor
     }
 
     private var environment: SessionEnvironment { scope.environment }

@@ -45,7 +45,10 @@ final class ReplyStream: ResultSink {
         _ statement: LocalStatement, isDriver: Bool, applied: AppliedPosition, connection: MariaDBConnection?,
         finished: @escaping (ReplyStream, End) -> Void
     ) {
-        (replies, self.appliedPosition, self.onFinish, writtenBytesAtStart) = (statement.replies, applied, finished, statement.replies.writtenBytes)
+        replies = statement.replies
+        self.appliedPosition = applied
+        self.onFinish = finished
+        writtenBytesAtStart = statement.replies.writtenBytes
         writingConnection = statement.classification.isWrite ? connection : nil
         mergesCallStatus = !isDriver && statement.classification.sessionFacts.contains(.callsRoutine) && statement.classification.statementCount == 1
         tracksFirstValue = statement.classification.sessionFacts.contains(.advisoryLock)
@@ -58,7 +61,8 @@ final class ReplyStream: ResultSink {
     func columns(_ columns: [ColumnDefinition]) {
         guard !discardsResults else { return }
         if let pendingResultEnd { send(pendingResultEnd, more: true) }
-        (hasSentToClient, isInResultSet) = (true, true)
+        hasSentToClient = true
+        isInResultSet = true
         replies.columns(columns)
     }
 
@@ -106,13 +110,13 @@ final class ReplyStream: ResultSink {
 
     /// Adds a position to the result: a committed write's own, the last that a read may have seen, and none for an uncommitted write.
     private func send(_ end: ResultEnd, more: Bool) {
-        (isInResultSet, pendingResultEnd) = (false, nil)
+        isInResultSet = false
+        pendingResultEnd = nil
         guard !discardsResults else { return }
         hasSentToClient = true
         var end = end
-        (end.position, end.hasMoreResults) = (
-            gtid.map { Position($0) } ?? (writingConnection?.inTransaction == true ? nil : appliedPosition.releasedPosition), more
-        )
+        end.position = gtid.map { Position($0) } ?? (writingConnection?.inTransaction == true ? nil : appliedPosition.releasedPosition)
+        end.hasMoreResults = more
         replies.ended(end)
     }
 }

@@ -71,7 +71,8 @@ final class SessionConnection {
     ) {
         var isAnswered = false
         let ticket = environment.pool.acquire(account: account, database: database, preferred: preferred) { [self] result in
-            (isAnswered, self.poolTicket) = (true, nil)
+            isAnswered = true
+            self.poolTicket = nil
             switch result {
             case .success(let connection): next(beginLease(on: connection))
             case .failure(let error): statement.refuseOrWait(error.reply, environment)
@@ -101,7 +102,8 @@ final class SessionConnection {
             hasCursors: connection.hasOpenCursors, writes: connection.session.transactionWrites)
         guard scope.localPins.isEmpty else { return pinnedConnection = connection }
         guard connection.isOpen else { return discardWithSessionState(connection) }
-        (pinnedConnection, lastPooledConnectionID) = (nil, connection.connectionID)
+        pinnedConnection = nil
+        lastPooledConnectionID = connection.connectionID
         connection.closeCursors()
         connection.residue.isReserved = scope.state.isDriverClient || hasReadDiagnostics
         if retainingDiagnostics { diagnosticsConnection = connection } else { environment.pool.release(connection) }
@@ -250,7 +252,9 @@ final class SessionConnection {
         } else {
             closePinnedConnection()
         }
-        (lastPooledConnectionID, suspendedSettingEffects, hasReadDiagnostics) = (nil, nil, false)
+        lastPooledConnectionID = nil
+        suspendedSettingEffects = nil
+        hasReadDiagnostics = false
     }
 
     /// Called when the client has disconnected. As on a direct connection, a read is killed and a write runs to its end.

@@ -43,7 +43,8 @@ final class SharedReads {
             guard runningJob.take() != nil else { return }
             for read in batch { read.refuse(error.reply) }
         }
-        (runningJob, lastSharedStatement) = (started, batch.last?.statement)
+        runningJob = started
+        lastSharedStatement = batch.last?.statement
         scope.localState.statementEnded()
         environment.sharedReadLanes.run(started, account: login, database: database)
         return true
@@ -65,7 +66,8 @@ final class SharedReads {
 
     func close() {
         runningJob.take()?.abandon()
-        (readsToRetry, takeNextRead) = ([], { _ in nil })
+        readsToRetry = []
+        takeNextRead = { _ in nil }
     }
 
     private func isFastPlainRead(_ kind: Classification) -> Bool {

@@ -434,7 +434,9 @@ struct StatementRunner {
         connections.discardWithSessionState(lease.connection)
         if statement.mayRetry, pins.isEmpty, !stream.hasSentToClient, environment.mayRetryRead(statement.classification, after: error) {
             var again = statement
-            (again.mayRetry, again.hasPassedFailoverChecks, again.countsReadByRoutines) = (false, false, nil)
+            again.mayRetry = false
+            again.hasPassedFailoverChecks = false
+            again.countsReadByRoutines = nil
             if error.number != DatabaseError.closed.number { again.options.isRepetition = true }
             return executor.run(again)
         }

@@ -199,7 +199,9 @@ extension ReplyField {
 extension LexicalMode {
     fileprivate init(forwarded bits: UInt8) {
         self = .standard
-        (ansiQuotes, noBackslashEscapes, isOracleMode) = (bits & 1 != 0, bits & 2 != 0, bits & 4 != 0)
+        ansiQuotes = bits & 1 != 0
+        noBackslashEscapes = bits & 2 != 0
+        isOracleMode = bits & 4 != 0
         charset = ClientCharset(rawValue: bits >> 3) ?? .unreadable
     }
 

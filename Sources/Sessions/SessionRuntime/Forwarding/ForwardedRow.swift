@@ -22,7 +22,8 @@ struct ForwardedRow {
             row.withUnsafeBytes { replies.row(ResultRow(payload: $0)) }
         } else if bufferedBytes.count > Self.bufferedBytesMax {
             let first = bufferedBytes
-            (bufferedBytes, isStreamingToClient) = ([], true)
+            bufferedBytes = []
+            isStreamingToClient = true
             first.withUnsafeBytes { replies.piece(PayloadChunk(bytes: $0, packetBytes: firstPacketBytes, isFirst: true, isLast: false)) }
         }
     }

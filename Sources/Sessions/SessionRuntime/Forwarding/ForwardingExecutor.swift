@@ -27,12 +27,17 @@ final class ForwardingExecutor: StatementExecutor, ForwardedConnectionOwner {
     private var mayCommit = false
     private let onNamedLocksLost: () -> Void
 
-    init(_ scope: SessionScope, onNamedLocksLost: @escaping () -> Void) { (self.scope, self.onNamedLocksLost) = (scope, onNamedLocksLost) }
+    init(_ scope: SessionScope, onNamedLocksLost: @escaping () -> Void) {
+        self.scope = scope
+        self.onNamedLocksLost = onNamedLocksLost
+    }
 
     private var environment: SessionEnvironment { scope.environment }
 
     func execute(_ execution: Execution, done: @escaping (ExecutionOutcome) -> Void) {
-        (self.onOutcome, hasTextRows, mayCommit) = (done, execution.statement.form.isText, execution.statement.classification.mayCommit)
+        self.onOutcome = done
+        hasTextRows = execution.statement.form.isText
+        mayCommit = execution.statement.classification.mayCommit
         let client = ForwardingMachine.ClientSettings(scope.state, hasAccount: scope.identity.account != nil)
         perform(scope.state.forwarding.execute(execution, for: client))
     }
@@ -108,7 +113,8 @@ final class ForwardingExecutor: StatementExecutor, ForwardedConnectionOwner {
     private func disconnect() {
         dialer.take()?.cancel()
         connection.take()?.close()
-        (largeRow, pendingColumns) = (ForwardedRow(), [])
+        largeRow = ForwardedRow()
+        pendingColumns = []
     }
 
     private func encode(_ step: ForwardingStep) -> [UInt8] {
@@ -181,7 +187,8 @@ final class ForwardingExecutor: StatementExecutor, ForwardedConnectionOwner {
             pendingColumns.append(column)
             guard isLast else { break }
             let all = pendingColumns
-            (pendingColumns, columnCount) = ([], all.count)
+            pendingColumns = []
+            columnCount = all.count
             replies.columns(all)
         case .row(let payload):
             guard !hasTextRows || RowFields.hasExactFieldCount(payload, count: columnCount) else { return false }

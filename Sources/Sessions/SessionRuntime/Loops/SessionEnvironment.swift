@@ -41,7 +41,10 @@ package struct RetainedEvents: Sendable {
     /// Returns the next complete events, or none at the end. It blocks, and must not be called concurrently.
     package let read: @Sendable () throws -> [UInt8]
 
-    package init(end: Position, read: @escaping @Sendable () throws -> [UInt8]) { (self.end, self.read) = (end, read) }
+    package init(end: Position, read: @escaping @Sendable () throws -> [UInt8]) {
+        self.end = end
+        self.read = read
+    }
 }
 
 /// The services on the node's loop that client loops call.
@@ -82,7 +85,11 @@ package final class SessionEnvironment {
     private let delegate: any SessionDelegate
 
     init(_ loop: EventLoop, _ common: SharedClientState, _ services: NodeServices, _ facts: NodeFacts, log: NodeLog, meter: LoopMeter = LoopMeter()) {
-        (self.loop, self.sharedState, self.log, self.meter, delegate) = (loop, common, log, meter, services.delegate)
+        self.loop = loop
+        self.sharedState = common
+        self.log = log
+        self.meter = meter
+        delegate = services.delegate
         nodeView = NodeView(loop, facts) { services.delegate.publishFacts() }
         pool = ConnectionPool(loop, limits: Self.poolLimits(facts.settings), budget: common.poolBudget, rights: common.privilegeGeneration)
         sharedReadLanes = StatementLanes(loop, pool)
@@ -117,7 +124,8 @@ package final class SessionEnvironment {
     package func update(_ facts: NodeFacts) {
         if facts.settings != settings { pool.limits = Self.poolLimits(facts.settings) }
         let replay = facts.settings.failover.replay
-        (conditions.replaysTransactions, conditions.replaysAutocommitWrites) = (replay != .off, replay == .all)
+        conditions.replaysTransactions = replay != .off
+        conditions.replaysAutocommitWrites = replay == .all
         if (facts.masterAddress, facts.epoch, facts.roleChangeCount) != (node.masterAddress, node.epoch, node.roleChangeCount) {
             conditions.masterGeneration += 1
         }
@@ -126,16 +134,17 @@ package final class SessionEnvironment {
         }
         nodeView.facts = facts
         defer { switchoverBeganAtMs = conditions.delaysNewWrites ? switchoverBeganAtMs ?? EventLoop.nowMs() : nil }
-        (conditions.role, conditions.roleChangeCount, conditions.knowsMaster) = (
-            facts.statementRole, facts.roleChangeCount, facts.masterAddress != nil
-        )
-        (conditions.isStopping, conditions.hasEverBeenReady, conditions.delaysNewWrites) = (
-            facts.isStopping, facts.hasServedClients, facts.delaysWrites
-        )
-        (conditions.notReadyError, conditions.dataRefusal, conditions.writeRefusal) = (facts.notReadyError, facts.dataRefusal, facts.writeRefusal)
-        (conditions.masterWaitMs, conditions.readYourWritesWaitMs) = (
-            facts.settings.failover.clientWaitForMasterMs, facts.settings.session.readYourWritesTimeoutMs
-        )
+        conditions.role = facts.statementRole
+        conditions.roleChangeCount = facts.roleChangeCount
+        conditions.knowsMaster = facts.masterAddress != nil
+        conditions.isStopping = facts.isStopping
+        conditions.hasEverBeenReady = facts.hasServedClients
+        conditions.delaysNewWrites = facts.delaysWrites
+        conditions.notReadyError = facts.notReadyError
+        conditions.dataRefusal = facts.dataRefusal
+        conditions.writeRefusal = facts.writeRefusal
+        conditions.masterWaitMs = facts.settings.failover.clientWaitForMasterMs
+        conditions.readYourWritesWaitMs = facts.settings.session.readYourWritesTimeoutMs
         conditions.servesReads = facts.servesReads
     }
 
@@ -157,9 +166,11 @@ package final class SessionEnvironment {
 
     /// Opens new connections to this database from now on. Pinned connections stay as they are.
     func use(_ new: ClientDatabase) {
-        (database, defaults) = (new, new.defaults)
+        database = new
+        defaults = new.defaults
         clientAccount = new.target?.account ?? clientAccount
-        (lexicalMode, conditions.defaultAutocommit) = (defaults.lexicalMode, defaults.autocommit)
+        lexicalMode = defaults.lexicalMode
+        conditions.defaultAutocommit = defaults.autocommit
         sharedReadLanes.retire()
         pool.use(new.target, administrator: new.administratorAccount)
     }

@@ -29,7 +29,9 @@ import MariaDBConnector
 
     /// Discards the last result, because a restart resets the server's counters.
     func databaseStarted() {
-        (lastCreateViewCount, isChecking, hasFoundSessionView) = (nil, false, false)
+        lastCreateViewCount = nil
+        isChecking = false
+        hasFoundSessionView = false
         viewFlag.discardResult()
     }
 
@@ -45,7 +47,8 @@ import MariaDBConnector
             self.controlConnection.query(Self.sessionViewExistsSQL) { [weak self] result in
                 guard let self else { return }
                 guard case .success(let found) = result else { return self.isChecking = false }
-                (self.lastCreateViewCount, self.hasFoundSessionView) = (count, found.firstField != "0")
+                self.lastCreateViewCount = count
+                self.hasFoundSessionView = found.firstField != "0"
                 self.finishCheck(answered)
             }
         }

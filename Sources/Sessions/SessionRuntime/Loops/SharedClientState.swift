@@ -37,7 +37,9 @@ package final class SharedClientState: Sendable {
         loops: Int = 1, writeGate: WriteGate = WriteGate(), mayHaveTemporaryIndex: SharedFlag = SharedFlag(),
         hasRecentReaders: SharedFlag = SharedFlag()
     ) {
-        (self.writeGate, self.mayHaveTemporaryIndex, self.hasRecentReaders) = (writeGate, mayHaveTemporaryIndex, hasRecentReaders)
+        self.writeGate = writeGate
+        self.mayHaveTemporaryIndex = mayHaveTemporaryIndex
+        self.hasRecentReaders = hasRecentReaders
         self.encryption = encryption
         slots = ClientSlots(loops: loops)
         self.appliedPosition = applied

@@ -56,11 +56,13 @@ final class MeasuredReplies: ReplySink {
     /// - Parameter isAnswered: false if the client disconnected first.
     func statementEnded(_ scope: SessionScope, isAnswered: Bool) {
         var ended = currentRun
-        (currentRun, endpointFilter) = (StatementMeasurement(), nil)
+        currentRun = StatementMeasurement()
+        endpointFilter = nil
         guard let statement = currentStatement.take() else { return }
         if isAnswered, !batchedReads.isEmpty { self.currentStatement = batchedReads.removeFirst() }
         guard !scope.state.isForwarded else { return }
-        (ended.durationUs, ended.hasFailed) = (statement.elapsedMicroseconds, ended.hasFailed || !isAnswered)
+        ended.durationUs = statement.elapsedMicroseconds
+        ended.hasFailed = ended.hasFailed || !isAnswered
         let slowMs = scope.environment.settings.log.slowQueryThresholdMs
         let isSlow = slowMs > 0 && ended.durationUs >= slowMs * 1000
         scope.environment.meter.add(statement, ended, isSlow: isSlow)

@@ -13,11 +13,16 @@ struct MeasuredStatement: Sendable {
     init(_ sql: [UInt8]) { self.sql = sql }
 
     mutating func setClassification(as what: Classification, in mode: LexicalMode) {
-        (classification, shapeHash, isSingleStatement) = ((what.classes, mode), what.shapeHash, what.statementCount == 1)
+        classification = (what.classes, mode)
+        shapeHash = what.shapeHash
+        isSingleStatement = what.statementCount == 1
     }
 
     /// Discards the classification after a syntax error, because an unbalanced quote makes values look like identifiers.
-    mutating func discardClassification() { (classification, shapeHash) = (nil, 0) }
+    mutating func discardClassification() {
+        classification = nil
+        shapeHash = 0
+    }
 
     var elapsedMicroseconds: Int { Int((EventLoop.nowNanoseconds() - beganNs) / 1000) }
 

@@ -12,7 +12,10 @@ final class TransactionReplayer {
     private var machine = ReplayMachine()
     private var timer: TimerID?
 
-    init(_ scope: SessionScope, _ driver: StatementDriver) { (self.scope, self.driver) = (scope, driver) }
+    init(_ scope: SessionScope, _ driver: StatementDriver) {
+        self.scope = scope
+        self.driver = driver
+    }
 
     private var environment: SessionEnvironment { scope.environment }
     var isRecording: Bool { machine.isRecording }
@@ -56,7 +59,8 @@ final class TransactionReplayer {
     func reset() {
         machine.sessionEnded()
         environment.loop.cancel(timer.take())
-        (scope.replies.summary, scope.replies.isMuted) = (nil, false)
+        scope.replies.summary = nil
+        scope.replies.isMuted = false
     }
 
     private func perform(after milliseconds: Int, _ actions: @escaping (TransactionReplayer) -> [ReplayMachine.Action]) {
@@ -72,7 +76,8 @@ final class TransactionReplayer {
             perform(after: milliseconds) { $0.machine.delayEnded($0.environment.conditions, nowMs: EventLoop.nowMs()) }
         case .rewind(let checkpoint): driver.apply(scope.state.rewind(to: checkpoint, environment.conditions))
         case .replay(let entry):
-            (scope.replies.summary, scope.replies.isMuted) = (ReplySummary(), true)
+            scope.replies.summary = ReplySummary()
+            scope.replies.isMuted = true
             driver.submit(entry.sql, entry.form, number: 0, RunOptions(pinnedValues: entry.values, isRepetition: !entry.isConfirmed))
         case .resume(let request, let isRepetition):
             driver.submit(request.sql, request.form, number: request.number, RunOptions(isRepetition: isRepetition))

@@ -10,7 +10,10 @@ final class UserVariableCarrier {
     private var attemptedAt: UInt?
     private var isReading: Bool = false
 
-    init(_ scope: SessionScope, _ driver: StatementDriver) { (self.scope, self.driver) = (scope, driver) }
+    init(_ scope: SessionScope, _ driver: StatementDriver) {
+        self.scope = scope
+        self.driver = driver
+    }
 
     /// Returns whether the switchover must wait for the values. If they cannot be copied, the session ends with its connection.
     ///
@@ -23,7 +26,8 @@ final class UserVariableCarrier {
         guard let connection = connections.pinnedConnection, connection.isOpen else { return false }
         guard attemptedAt != driver.executionCount else { return isReading }
         let attempt = driver.executionCount
-        (attemptedAt, isReading) = (attempt, true)
+        attemptedAt = attempt
+        isReading = true
         let isCurrent: () -> Bool = { [self] in
             driver.executionCount == attempt && connections.pinnedConnection === connection && scope.state.needsVariablesCarried
         }

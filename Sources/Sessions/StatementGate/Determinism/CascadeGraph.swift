@@ -7,7 +7,10 @@ package struct CascadeGraph: Sendable {
         private let database: String
         private let name: String
 
-        package init(_ database: String, _ name: String) { (self.database, self.name) = (database, name) }
+        package init(_ database: String, _ name: String) {
+            self.database = database
+            self.name = name
+        }
     }
 
     package var versioned: Set<Table> = []

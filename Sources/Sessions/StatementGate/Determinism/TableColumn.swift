@@ -29,10 +29,15 @@ package struct TableColumn: Hashable, Sendable {
     var isVirtual: Bool { if case .expression(_, let isStored) = generation { !isStored } else { false } }
     var isStoredExpression: Bool { if case .expression(_, let isStored) = generation { isStored } else { false } }
 
-    init(timestampNamed name: String) { (self.name, isTimestamp, generation) = (name, true, .none) }
+    init(timestampNamed name: String) {
+        self.name = name
+        isTimestamp = true
+        generation = .none
+    }
 
     package init(row: [String?]) {
-        (name, isTimestamp) = ((row[0] ?? "").lowercased(), row[1] == "timestamp")
+        name = (row[0] ?? "").lowercased()
+        isTimestamp = row[1] == "timestamp"
         isIndexed = row[4] == "1"
         if row[2] == "ROW START" {
             generation = .rowStart
@@ -50,7 +55,8 @@ package struct TableColumn: Hashable, Sendable {
             !tokens.hasWords("period", "for", at: first)
         else { return nil }
         // A type may be qualified, as in `mariadb_schema.timestamp`.
-        (name, isTimestamp) = (tokens.name(first).lowercased(), tokens.word(first + (tokens.isCharacter(first + 2, ".") ? 3 : 1)) == "timestamp")
+        name = tokens.name(first).lowercased()
+        isTimestamp = tokens.word(first + (tokens.isCharacter(first + 2, ".") ? 3 : 1)) == "timestamp"
         keyBytes = CascadeChange.keyBytes(tokens, type: first + 1)
         isUnique = tokens.hasTopLevelWord(["unique"], in: element)
         guard let index = tokens.topLevelIndices(element).first(where: { tokens.word($0) == "as" }) else {

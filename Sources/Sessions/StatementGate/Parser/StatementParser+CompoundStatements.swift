@@ -17,7 +17,8 @@ extension StatementParser {
         let (wasInBody, textsBefore, modeBefore, givenBefore) = (
             isInBody, dynamicLiteralsSeen, result.sessionFacts.contains(.setsSQLMode), explicitSQLMode
         )
-        (isInBody, dynamicLiteralsSeen) = (true, (false, false))
+        isInBody = true
+        dynamicLiteralsSeen = (false, false)
         try read(&self)
         // If the body changes sql_mode or the character set, its dynamic SQL may be parsed under either setting, so treat it as unknown SQL.
         if dynamicLiteralsSeen.any && result.sessionFacts.contains(.setsSQLMode)
@@ -28,9 +29,8 @@ extension StatementParser {
         // The server restores sql_mode at the end of the body.
         if !modeBefore { result.sessionFacts.remove(.setsSQLMode) }
         explicitSQLMode = givenBefore
-        (isInBody, dynamicLiteralsSeen) = (
-            wasInBody, (dynamicLiteralsSeen.any || textsBefore.any, dynamicLiteralsSeen.foreign || textsBefore.foreign)
-        )
+        isInBody = wasInBody
+        dynamicLiteralsSeen = (dynamicLiteralsSeen.any || textsBefore.any, dynamicLiteralsSeen.foreign || textsBefore.foreign)
     }
 
     /// Runs `body` one nesting level deeper. Throws if that exceeds `nestingDepthMax`.

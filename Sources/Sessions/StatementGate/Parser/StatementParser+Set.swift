@@ -24,7 +24,8 @@ extension StatementParser {
         let start = self
         try withNestingLimit { (parser) throws(ClassificationError.Reason) in try parser.parseStatement() }
         if dynamicSQLMode != lexer.mode, !isReparsingBody, result.determinism.ddlKinds.contains(.storedProgram) { try reparseStoredBody(from: start) }
-        (dynamicSQLMode, explicitSQLMode) = (modeBefore, givenBefore)
+        dynamicSQLMode = modeBefore
+        explicitSQLMode = givenBefore
     }
 
     /// Parses a stored program again, under SET STATEMENT's sql_mode. The server uses the session's mode for the CREATE, but this mode for calls.

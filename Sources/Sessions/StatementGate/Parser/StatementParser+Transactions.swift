@@ -60,7 +60,8 @@ extension StatementParser {
                     hasSnapshot = true
                 } else {
                     try expect(.read)
-                    (readOnly, hasAccessMode) = (isAt(.only), true)
+                    readOnly = isAt(.only)
+                    hasAccessMode = true
                     guard try accept(anyOf: .only, .write) else { throw .unexpectedWord }
                 }
             } while try accept(",")

@@ -37,7 +37,10 @@ private func decide(_ classification: Classification, role: Role, options: GateO
     if options.clientSendsFiles, classification.loadsClientFile, classification.statementCount == 1 { classes.remove(StatementClasses(.serverFiles)) }
     for statementClass in StatementClass.byRank where classes.contains(statementClass) {
         let action = RuleTable.action(for: statementClass, role: role).resolvingFileAccess(options)
-        if action.strictness >= strictest.strictness { (strictest, refused) = (action, statementClass) }
+        if action.strictness >= strictest.strictness {
+            strictest = action
+            refused = statementClass
+        }
     }
     if case .refuse = strictest {
     } else if changesNodeOwnedState(classification, role, options) {

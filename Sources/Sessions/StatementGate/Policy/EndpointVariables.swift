@@ -33,7 +33,11 @@ package struct EndpointVariables: Sendable, Equatable {
     /// The access mode that the client chose, if the database's own value differs from it.
     package var isSessionReadOnly: Bool?
 
-    package init(socket: String = "", host: String = "", port: UInt16 = 0) { (self.socket, self.host, self.port) = (socket, host, port) }
+    package init(socket: String = "", host: String = "", port: UInt16 = 0) {
+        self.socket = socket
+        self.host = host
+        self.port = port
+    }
 
     /// The value as SHOW VARIABLES prints it.
     /// It is nil if the database's own value is right.

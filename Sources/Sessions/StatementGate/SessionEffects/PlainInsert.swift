@@ -23,6 +23,8 @@ package struct PlainInsert: Equatable {
         let calls = rest.filter { tokens.elements[$0].isName && tokens.isCharacter($0 + 1, "(") }
         guard !rest.contains(where: { Self.otherFormWords.contains(tokens.word($0)) }), !calls.contains(where: { tokens.isCharacter($0 - 1, ".") })
         else { return nil }
-        (database, table, calledNames) = (target.database, target.table, Set(calls.map { tokens.elements[$0].content }))
+        database = target.database
+        table = target.table
+        calledNames = Set(calls.map { tokens.elements[$0].content })
     }
 }

@@ -51,7 +51,11 @@ package struct ProgramOpening {
             // A handler runs after a statement of its own block, which has replaced every count but that of found rows.
             if index >= handlerEnd || count == .foundRows { recordUse(at: index, of: count, tokens, mode) }
             guard index >= handlerEnd else { continue }
-            if tokens.isCharacter(index, ";") { (isOpen, isReplacing, isCursor) = (!isReplacing, false, false) }
+            if tokens.isCharacter(index, ";") {
+                isOpen = !isReplacing
+                isReplacing = false
+                isCursor = false
+            }
             if word == "cursor" { isCursor = true }
             let isFunction: Bool = Self.functionWords.contains(word) && tokens.isCharacter(index + 1, "(")
             let isSubquery: Bool = word == "select" && index > 0 && tokens.isCharacter(index - 1, "(")

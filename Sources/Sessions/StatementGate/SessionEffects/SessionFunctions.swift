@@ -57,7 +57,10 @@ package struct SessionFunctions {
         let range: Range<Int>
         let text: [UInt8]
 
-        init(_ range: Range<Int>, _ text: some Sequence<UInt8>) { (self.range, self.text) = (range, Array(text)) }
+        init(_ range: Range<Int>, _ text: some Sequence<UInt8>) {
+            self.range = range
+            self.text = Array(text)
+        }
     }
 
     private func edits(at index: Int, _ tokens: TokenBuffer) -> [Edit] {

@@ -58,15 +58,18 @@ import Replication
         }
     }
 
-    private func finish() { (isRunning, lastPurgeMs) = (false, EventLoop.nowMs()) }
+    private func finish() {
+        isRunning = false
+        lastPurgeMs = EventLoop.nowMs()
+    }
 
     private func purgeOldest(of files: ArraySlice<File>) {
-        (fileCount, totalBytes) = (files.count, files.reduce(0) { $0 + $1.bytes })
+        fileCount = files.count
+        totalBytes = files.reduce(0) { $0 + $1.bytes }
         purgeRetainedFiles()
         let names = Set(files.map(\.name))
-        (startPositionByFile, completedAtMsByFile) = (
-            startPositionByFile.filter { names.contains($0.key) }, completedAtMsByFile.filter { names.contains($0.key) }
-        )
+        startPositionByFile = startPositionByFile.filter { names.contains($0.key) }
+        completedAtMsByFile = completedAtMsByFile.filter { names.contains($0.key) }
         for file in files.dropLast() where completedAtMsByFile[file.name] == nil { completedAtMsByFile[file.name] = EventLoop.nowMs() }
         guard let oldest = files.first else { return finish() }
         findStart(of: oldest) { [self] start in

@@ -46,17 +46,24 @@ package import SystemIO
 
     /// Records that the database has sent everything up to `place`. `isAll` means that nothing later was read ahead, so reading resumes there.
     package func sent(upTo place: BinlogCoordinates, isAll: Bool) {
-        if place.file == fileName, sent < place.offset { (sent, isAtReadAheadLimit) = (place.offset, false) }
+        if place.file == fileName, sent < place.offset {
+            sent = place.offset
+            isAtReadAheadLimit = false
+        }
         guard isAll, !isClosed else { return }
         if place.file != fileName { open(place.file) }
-        (offset, sent, isAtReadAheadLimit) = (place.offset, place.offset, false)
+        offset = place.offset
+        sent = place.offset
+        isAtReadAheadLimit = false
     }
 
     /// Nothing more is read until `sent(upTo:isAll:)` sets a new position.
     package func closeFile() {
         if fileWatch >= 0 { inotify_rm_watch(inotifyDescriptor, fileWatch) }
         if descriptor >= 0 { Glibc.close(descriptor) }
-        (fileWatch, descriptor, fileName) = (-1, -1, [])
+        fileWatch = -1
+        descriptor = -1
+        fileName = []
     }
 
     private func open(_ name: [UInt8]) {

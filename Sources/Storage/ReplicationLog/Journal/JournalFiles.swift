@@ -112,14 +112,18 @@ package final class JournalFiles: @unchecked Sendable {
         guard let index = JournalIndex(opening.segments) else { throw .notContiguous }
         if descriptor >= 0 { close(descriptor) }
         descriptor = -1
-        (self.index, findings) = (index, opening.findings)
+        self.index = index
+        findings = opening.findings
         if let newest = opening.segments.last {
             try reopen(newest, opening.format)
             try syncNewest()
         } else {
             // The database's position determines where the journal restarts.
-            (format, isNew) = (nil, true)
-            (writeOffset, lastTransactionEnd, durableSize) = (0, 0, 0)
+            format = nil
+            isNew = true
+            writeOffset = 0
+            lastTransactionEnd = 0
+            durableSize = 0
         }
         history = opening.history
         lastTransaction = index.lastPosition ?? .start
@@ -144,7 +148,9 @@ package final class JournalFiles: @unchecked Sendable {
         descriptor = Glibc.open(path, O_RDWR | O_CLOEXEC)
         guard descriptor >= 0 else { throw .system(path, SystemError("open")) }
         self.format = format
-        (writeOffset, lastTransactionEnd, durableSize) = (segment.sizeBytes, segment.sizeBytes, segment.sizeBytes)
+        writeOffset = segment.sizeBytes
+        lastTransactionEnd = segment.sizeBytes
+        durableSize = segment.sizeBytes
         try truncateNewestFile(to: segment.sizeBytes, path)
     }
 
@@ -267,7 +273,10 @@ package final class JournalFiles: @unchecked Sendable {
         if descriptor >= 0 { close(descriptor) }
         descriptor = opened
         self.format = format
-        (writeOffset, lastTransactionEnd, durableSize, earlyWritebackOffset) = (head.count, head.count, head.count, 0)
+        writeOffset = head.count
+        lastTransactionEnd = head.count
+        durableSize = head.count
+        earlyWritebackOffset = 0
         preallocatedSize = writeOffset
         index.appendSegment(segment)
         index.updateNewestSegment(to: lastTransaction, bytes: writeOffset)
@@ -323,7 +332,9 @@ package final class JournalFiles: @unchecked Sendable {
         try withEndResetOnError { () throws(JournalProblem) in try removeFiles(keeping: 0) }
         index = .empty
         format = nil
-        (writeOffset, lastTransactionEnd, durableSize) = (0, 0, 0)
+        writeOffset = 0
+        lastTransactionEnd = 0
+        durableSize = 0
         lastTransaction = position
         lastDurableTransaction = position
         history = known

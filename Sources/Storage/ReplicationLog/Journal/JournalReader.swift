@@ -96,7 +96,8 @@ package final class JournalReader: @unchecked Sendable {
     /// Returns about one chunk of the next events, which may end inside a large event. Empty if there is nothing more to read.
     package func read(_ index: JournalIndex, upTo limit: UInt64 = .max) throws(JournalReadProblem) -> [UInt8] {
         var out: [UInt8] = []
-        (sequenceBeyondLimit, unapprovedChange) = (nil, nil)
+        sequenceBeyondLimit = nil
+        unapprovedChange = nil
         if segment == nil {
             guard let first = index.segment(after: position) else { throw .positionNotInJournal(position) }
             try openSegment(first, &out)
@@ -118,7 +119,8 @@ package final class JournalReader: @unchecked Sendable {
     /// errors, which `read` then reports.
     package func readCached(_ index: JournalIndex, upTo limit: UInt64 = .max) -> [UInt8]? {
         if isHeldBack(by: limit) { return nil }
-        (sequenceBeyondLimit, unapprovedChange) = (nil, nil)
+        sequenceBeyondLimit = nil
+        unapprovedChange = nil
         guard let segment, let now = index.segment(number: segment.number), offset < now.sizeBytes else { return nil }
         var out: [UInt8] = []
         do { try readEvents(upTo: now.sizeBytes, limit, mayWait: false, &out) } catch { return nil }
@@ -182,10 +184,15 @@ package final class JournalReader: @unchecked Sendable {
                 }
                 let step = try plan(header, first, at: at, upTo: end, limit, mayWait: mayWait, &out)
                 if case .merged(let last, let count) = step {
-                    (position, isSkippingTransaction, at) = (Position(last), false, at + count)
+                    position = Position(last)
+                    isSkippingTransaction = false
+                    at = at + count
                     continue
                 }
-                if case .awaitsApproval(let change) = step { (sequenceBeyondLimit, unapprovedChange) = (change.gtid.sequence, change) }
+                if case .awaitsApproval(let change) = step {
+                    sequenceBeyondLimit = change.gtid.sequence
+                    unapprovedChange = change
+                }
                 guard step == .forward else { break }
             }
             try forwardEvent(header, at..<(at + header.eventBytes), &out)

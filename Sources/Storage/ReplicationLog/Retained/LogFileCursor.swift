@@ -16,7 +16,10 @@ package final class LogFileCursor: @unchecked Sendable {
     private var isSkippingTransaction: Bool = false
     private var undeliveredBytes: ArraySlice<UInt8> = []
 
-    package init(_ file: LogFile, after position: Position) { (self.file, self.position) = (file, position) }
+    package init(_ file: LogFile, after position: Position) {
+        self.file = file
+        self.position = position
+    }
 
     package var isAtEnd: Bool { position >= file.end && undeliveredBytes.isEmpty }
 

@@ -9,7 +9,11 @@ package struct LogFile: Equatable, Sendable {
     /// The file may go on after this transaction, but that part must not be read.
     package let end: Position
 
-    package init(path: String, after start: Position, end: Position) { (self.path, self.startsAfter, self.end) = (path, start, end) }
+    package init(path: String, after start: Position, end: Position) {
+        self.path = path
+        self.startsAfter = start
+        self.end = end
+    }
 }
 
 /// The oldest part of a node's log: hard links to journal files that the database has applied, and to binlog files that it has written.

@@ -29,7 +29,10 @@ import MariaDBConnector
     private var commitWait: AppliedPosition.WaitHandle?
 
     init(_ log: ReplicationLog, after start: Position, readerID: UInt32, consume: @escaping Consumer, failed: @escaping @LoopActor (String) -> Void) {
-        (position, loop, appliedPosition, term) = (start, log.loop, log.database.appliedPosition, log.database.appliedPosition.generation)
+        position = start
+        loop = log.loop
+        appliedPosition = log.database.appliedPosition
+        term = log.database.appliedPosition.generation
         self.consume = consume
         self.onFailure = failed
         let isPartial = log.directory.state.hasPartialBinlog
