@@ -42,7 +42,7 @@ extension ClusterTier {
                 let ended = run(text.replacing(/\b7([012])0([1-4])\b/) { "\(first + (UInt16($0.1) ?? 0) * 100 + (UInt16($0.2) ?? 1) - 1)" })
                 try #require(ended.code == 0, "\(page):\n\(text)\n\(ended.output)")
                 try Files.write(ended.output, to: cluster.root + "/printed")
-                let checked = run("python3 -B \(repository)/Tests/Support/ScriptHarness/shown_output.py \(repository)/\(page) sh \(number) <printed")
+                let checked = run("\(checkShownOutput(of: page, "sh", number)) <printed")
                 #expect(checked.code == 0, "\(checked.output)")
             }
         }
@@ -50,7 +50,8 @@ extension ClusterTier {
         @Test func `every configuration is accepted`() throws {
             let cluster = try Cluster()
             defer { cluster.remove() }
-            let all = blocks("json")
+            // A `jsonc` block has members that the reader adds to an existing configuration.
+            let all = blocks("json") + blocks("jsonc").map { ($0.page, $0.number, #"{"role": "master", \#($0.text)}"#) }
             #expect(all.count > 5)
             for (page, _, text) in all {
                 // The files that a configuration names must exist.

@@ -12,7 +12,8 @@ extension ClusterTier {
                         + "--config n\(index).json --data n\(index) --memory 512M --no-start"
                 }
                 func token(in output: String) throws -> String { String(try #require(output.firstMatch(of: /ddb1:[\w.:-]+/)).0) }
-                let first = try token(in: machines.succeed("ddbnode init --name shop \(options(0))"))
+                let first = try token(in: machines.succeed("ddbnode init --name shop \(options(0)) >printed && cat printed"))
+                try machines.succeed("\(checkShownOutput(of: "Docs/Install.md", "console", 1)) <printed")
                 machines.expect("ddbnode init \(options(0))", exitsWith: 1, saying: "exists already")
                 machines.expect("ddbnode join \(first) \(options(1))", exitsWith: 1, saying: "unreachable")
                 machines.expect("ddbnode join \(first.dropLast()) \(options(1))", exitsWith: 2, saying: "incomplete or mistyped")

@@ -3,7 +3,10 @@ import Testing
 
 @Suite struct DocumentLinkTests {
     private func documents() throws -> [URL] {
-        let folders = ["", "Docs", "Docs/Decisions", "Docs/Internals"].map { root.appending(path: $0) }
+        let readmes = (FileManager.default.subpaths(atPath: root.appending(path: "Tests").path) ?? []).filter { $0.hasSuffix("README.md") }
+        let folders = (["", "Docs", "Docs/Decisions", "Docs/Internals"] + readmes.map { "Tests/" + $0.dropLast("README.md".count) }).map {
+            root.appending(path: $0)
+        }
         return try folders.flatMap { try FileManager.default.contentsOfDirectory(at: $0, includingPropertiesForKeys: nil) }.filter {
             $0.pathExtension == "md"
         }
