@@ -130,7 +130,8 @@ struct BackupCommand: ParsableCommand {
         }
 
         private static func describe(_ history: History) throws -> (lines: [String], json: JSONValueTree) {
-            let (bases, drill) = (try history.bases(), history.lastDrill())
+            let bases = try history.bases()
+            let drill = history.lastDrill()
             let last = bases.last.map { max($0.time, history.endTime).text }
             let window = bases.first.map { "restores \($0.time.text) (\($0.position)) to \(last ?? "") (\(history.end))" } ?? "has no base backup yet"
             let lines = bases.map {

@@ -86,7 +86,9 @@ struct DDBNode: ParsableCommand {
 
     func run() throws {
         ServiceNotifier.claimSocket()
-        let (file, flags, environment) = (configPath(config), node.flags, EnvironmentVariables.current)
+        let file = configPath(config)
+        let flags = node.flags
+        let environment = EnvironmentVariables.current
         let configured = try loadSettings(file: file, flags: flags)
         let (plan, firstStart): (StartPlan, FirstStart?)
         do throws(CommandFailure) {

@@ -177,7 +177,8 @@ struct TokenCommand: ParsableCommand {
         func validate() throws { if !(1...2).contains(words.count) { throw ValidationError("Give one token or ID.") } }
 
         func run() throws {
-            let (node, token) = (try words.dropLast().first.map(parseEndpoint), words.last ?? "")
+            let node = try words.dropLast().first.map(parseEndpoint)
+            let token = words.last ?? ""
             try cluster.run(at: node) { client, terminal in
                 try TokenClient(client, terminal).revoke(id: (try? JoinToken(token).id) ?? token)
                 return 0

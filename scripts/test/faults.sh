@@ -33,7 +33,7 @@ build_campaign() {
     campaign=$(cd "$root" && swift build -c release --static-swift-stdlib --product campaign --show-bin-path)/campaign
 }
 
-arguments=() generated=(--generated "$root/Tests:$root/Tests/Support")
+arguments=() generated=(--generated "$root/Tests")
 while [ $# -gt 0 ]; do
     case $1 in
         -h | --help) usage; exit 0 ;;
@@ -47,4 +47,4 @@ packages+=(iproute2 libfaketime python3)
 install_packages >&2
 if [ -n "${DDBNODE:-}" ]; then ddbnode=$DDBNODE; else build_release >&2; ddbnode=$binary; fi
 if [ -n "${CAMPAIGN:-}" ]; then campaign=$CAMPAIGN; else build_campaign; fi
-exec "$campaign" --ddbnode "$ddbnode" "${generated[@]}" "${arguments[@]}"
+PYTHONPATH=$root/Tests/Support exec "$campaign" --ddbnode "$ddbnode" "${generated[@]}" "${arguments[@]}"

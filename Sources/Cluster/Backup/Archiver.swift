@@ -49,7 +49,8 @@ import ReplicationLog
         self.history = history
         self.hasQuorum = hasQuorum
         self.report = report
-        let (access, box) = (BackupAccess(context), box)
+        let access = BackupAccess(context)
+        let box = box
         queue.perform { () throws(OperationFailure) in
             box.writer = try ArchiveWriter(history, binlogStart: access.binlogStart())
         } done: { [self] result in

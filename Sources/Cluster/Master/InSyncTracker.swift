@@ -95,7 +95,8 @@ import PeerTransport
     }
 
     private func responsiveNodes() -> Set<NodeID> {
-        let (now, grace) = (EventLoop.nowMs(), delegate.elections.electionTimeoutMs)
+        let now = EventLoop.nowMs()
+        let grace = delegate.elections.electionTimeoutMs
         for slave in master.slaves where slave.hasMatchingLog {
             if let id = slave.member?.id { lastHeardMs[id] = now - slave.lastSeenMs(nowMs: now) }
         }

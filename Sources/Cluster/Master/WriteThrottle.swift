@@ -47,8 +47,11 @@ import Telemetry
     }
 
     private func update() {
-        let (nowMs, committed, admitted) = (EventLoop.nowMs(), context.appliedPosition.value, context.writeGate.admittedCount)
-        let (slaves, before) = (electableSlaves(), controller.quota)
+        let nowMs = EventLoop.nowMs()
+        let committed = context.appliedPosition.value
+        let admitted = context.writeGate.admittedCount
+        let slaves = electableSlaves()
+        let before = controller.quota
         progress = Dictionary(
             uniqueKeysWithValues: slaves.map { id, applied in
                 (id, progress[id].flatMap { $0.applied == applied && applied < committed ? $0 : nil } ?? (applied, nowMs))

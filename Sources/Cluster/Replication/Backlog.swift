@@ -28,7 +28,8 @@ package struct Backlog: Sendable {
         guard !sampledRanges.isEmpty else { return nil }
         let sum = sampledRanges.enumerated().reduce(0.0) { sum, next in
             let span = next.element
-            let (first, last) = (max(span.startsAfter, applied), next.offset == sampledRanges.count - 1 ? master : min(span.lastPosition, master))
+            let first = max(span.startsAfter, applied)
+            let last = next.offset == sampledRanges.count - 1 ? master : min(span.lastPosition, master)
             guard first < last else { return sum }
             return sum + Double(span.sizeBytes) * Double(last.sequence - first.sequence)
                 / Double(span.lastPosition.sequence - span.startsAfter.sequence)

@@ -15,7 +15,8 @@ package enum BulkApplyMethod: Equatable, Sendable {
     ///   - tableRows: the server's estimate, which may be too low.
     ///   - canRollBack: whether the transaction changes only transactional tables.
     package init(changedRows: Int, tableRows: Int, hasAnyIndex: Bool, canRollBack: Bool) {
-        let (changed, all) = (Double(changedRows), Double(max(tableRows, changedRows)))
+        let changed = Double(changedRows)
+        let all = Double(max(tableRows, changedRows))
         // The rows are at least the first ones of the table, and at worst its last ones.
         let scannedRows = changed * (canRollBack ? changed : all)
         if !hasAnyIndex, scannedRows > Self.scansPerIndexedRow * all {

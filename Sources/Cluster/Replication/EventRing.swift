@@ -58,7 +58,8 @@ package struct EventRing: Sendable {
     /// Returns the number of the next batch for a reader that has everything up to `position`, or nil if no batch starts there.
     package func batchNumberAfter(of position: Position) -> Int? {
         if position == startsAfter, !startsMidTransaction { return firstBatchNumber }
-        var (low, high) = (droppedSlotCount, batches.count)
+        var low = droppedSlotCount
+        var high = batches.count
         while low < high {
             let middle = (low + high) / 2
             if batches[middle].lastTransaction < position { low = middle + 1 } else { high = middle }

@@ -65,7 +65,8 @@ import ReplicationLog
     /// Call this when the journal or the applied position has changed, or a client has begun to wait.
     func update() {
         let before = pacer.releasedSequence
-        let (limit, applied) = (min(sequenceLimit, journal.writtenPosition.sequence, holds.values.min() ?? .max), appliedPosition.value.sequence)
+        let limit = min(sequenceLimit, journal.writtenPosition.sequence, holds.values.min() ?? .max)
+        let applied = appliedPosition.value.sequence
         let isUrgent = !options.omitsBinlog || isHeld || hasReaders || appliedPosition.hasWaiters
         if let delayMs = pacer.update(limit: limit, applied: applied, isUrgent: isUrgent, nowMs: EventLoop.nowMs()), gatherTimer == nil {
             gatherTimer = loop.after(milliseconds: delayMs) { [weak self] in

@@ -75,7 +75,10 @@ import Replication
     }
 
     private func choose(_ tables: [Table], _ change: BulkChange) {
-        var (limits, candidates, budgetMs, needsIndex): ([TableMap.Name: Int], [Table], Int, Bool) = ([:], [], 0, false)
+        var limits: [TableMap.Name: Int] = [:]
+        var candidates: [Table] = []
+        var budgetMs: Int = 0
+        var needsIndex: Bool = false
         let canRollBack = Self.canRollBack(change, tables)
         for (name, keys) in tables {
             guard !keys.hasUniqueKey, keys.indexColumnsSQL != nil else {
@@ -137,7 +140,8 @@ import Replication
     }
 
     private func awaitApplied(_ sequence: UInt64, milliseconds: Int, _ done: @escaping @LoopActor (Bool) -> Void) {
-        let (position, next) = (Position(GTID(domain: 0, server: 0, sequence: sequence)), step(done))
+        let position = Position(GTID(domain: 0, server: 0, sequence: sequence))
+        let next = step(done)
         if let handle = context.appliedPosition.wait(for: position, milliseconds: milliseconds, on: context.loop, done: { next($0) }) {
             wait = handle
         }

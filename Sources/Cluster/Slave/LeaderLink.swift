@@ -169,7 +169,8 @@ import SystemIO
 
     /// Closes a broken or invalid link and schedules a reconnect.
     package func dropAndReconnect(_ why: String) {
-        let (before, gone) = (state, leader)
+        let before = state
+        let gone = leader
         context.loop.cancel(slowConnectTimer)
         disconnect(why)
         guard phase != .stopped else { return }

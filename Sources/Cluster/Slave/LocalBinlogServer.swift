@@ -210,7 +210,8 @@ import ReplicationLog
         isPumping = true
         defer { isPumping = false }
         server.window.configure(reader)
-        let (index, limit) = (server.journal.index, server.window.lastSendableSequence)
+        let index = server.journal.index
+        let limit = server.window.lastSendableSequence
         // Recent writes are in the page cache. A larger backlog is read on the queue, so that the loop stays responsive.
         for _ in 0..<Self.cachedReadsMax {
             guard channel.isOpen, !channel.isOutputFull, let packets = reader.readCached(index, upTo: limit) else { break }

@@ -131,7 +131,9 @@ extension Journal {
     /// Logs the problems found in the journal's files and how they were handled.
     package func logFindings(_ log: NodeLog) {
         for finding in findings {
-            let (file, offset, bytes) = (finding.file, "\(finding.offset)", "\(finding.removedBytes)")
+            let file = finding.file
+            let offset = "\(finding.offset)"
+            let bytes = "\(finding.removedBytes)"
             switch finding.kind {
             case .tornEnd:
                 log.warning(

@@ -78,7 +78,8 @@ import Telemetry
 
     private func create(_ tables: ArraySlice<Table>, earlier: [TableMap.Name], isBlocked: Bool = false, _ done: @escaping @LoopActor (Bool) -> Void) {
         guard let (name, keys) = tables.first else { return done(isBlocked) }
-        let (table, beganMs) = ("\(name.database).\(name.table)", EventLoop.nowMs())
+        let table = "\(name.database).\(name.table)"
+        let beganMs = EventLoop.nowMs()
         admin.create(on: name, keys) { [self, generation] result in
             guard self.generation == generation else { return }
             var isBlocked = isBlocked

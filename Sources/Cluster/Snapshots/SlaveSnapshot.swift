@@ -293,7 +293,8 @@ import SystemIO
         do { if kind == .logical { try logicalRestore.markLoadPending(position) } } catch { return giveUp("\(error)") }
         if context.settings.database.mode == .external { return slave.reconnectDatabase("a snapshot is loaded into it") }
         context.log.notice("the database starts again on the snapshot", ["position": "\(position)"])
-        let (directory, log) = (context.directory.path, context.log)
+        let directory = context.directory.path
+        let log = context.log
         let name = "replaced-\(WallClock.unixTimeMs())"
         slave.replaceDatabase {
             if isForced {

@@ -22,7 +22,8 @@ package enum RelayedResult {
 
     /// Returns nil if the rows are malformed.
     package static func result(of rows: [[String?]]) -> Result<AdminResult, ReplyError>? {
-        let (head, rest) = (rows.first?.compactMap(\.self) ?? [], Array(rows.dropFirst()))
+        let head = rows.first?.compactMap(\.self) ?? []
+        let rest = Array(rows.dropFirst())
         switch head.first {
         case "error" where head.count == 3: return .failure(ReplyError(ProtocolErrorCode(rawValue: head[1]) ?? .notReady, head[2]))
         case "table" where rest.allSatisfy { $0.count == head.count - 1 }: return .success(.table(AdminTable(Array(head.dropFirst()), rest)))

@@ -72,7 +72,8 @@ package final class ClusterClient {
     package func wait(
         for goal: String, seconds: Int, _ terminal: Terminal, obstacle: () throws(CommandFailure) -> String?
     ) throws(CommandFailure) {
-        var (seen, changed): (Set<String>, ContinuousClock.Instant) = ([], .now)
+        var seen: Set<String> = []
+        var changed: ContinuousClock.Instant = .now
         while let text = try obstacle() {
             if seen.insert(text).inserted { changed = .now }
             guard changed.duration(to: .now) < .seconds(seconds) else {

@@ -42,7 +42,8 @@ package struct ClusterReports {
     package func history(limit: Int) throws(CommandFailure) {
         let rows = Array(try client.request(".history").rows.filter { $0.count >= 5 }.suffix(limit))
         let shown = rows.map { row -> [String?] in
-            let (time, summary) = (row[0] ?? "", row[3] ?? "")
+            let time = row[0] ?? ""
+            let summary = row[3] ?? ""
             return [
                 time.prefix(10) + " " + time.dropFirst(11).prefix(8), row[1],
                 summary.prefix(1).uppercased() + summary.dropFirst(),

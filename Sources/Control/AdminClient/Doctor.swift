@@ -24,7 +24,8 @@ package struct Doctor {
     /// Returns the exit code.
     package func run(reportPath: String?) throws(CommandFailure) -> Int32 {
         let cluster = try client.overview()
-        var (inspections, offsets): ([Int: Inspection], [Int: Int]) = ([:], [:])
+        var inspections: [Int: Inspection] = [:]
+        var offsets: [Int: Int] = [:]
         let reachable = cluster.members.filter { $0.state != nil }
         for (index, node) in reachable.enumerated() {
             terminal.progress("inspecting node \(node.id) (\(index + 1) of \(reachable.count))")

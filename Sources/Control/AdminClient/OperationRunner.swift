@@ -149,9 +149,8 @@ package struct OperationRunner {
                 $0.count >= 4 && $0[1] == "\(id)" && [Self.snapshotInUseEvent, Self.noSnapshotEvent].contains($0[2])
             }
         }
-        let (total, earlier) = (
-            client.snapshotBytes(of: cluster.master?.id), outcomes(try client.request(".history").rows)
-        )
+        let total = client.snapshotBytes(of: cluster.master?.id)
+        let earlier = outcomes(try client.request(".history").rows)
         try client.run(.rebuild, on: id)
         var isInUse = false
         try client.wait(for: "the rebuild of node \(id)", seconds: timeoutSeconds, terminal) {

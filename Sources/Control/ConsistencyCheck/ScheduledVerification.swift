@@ -31,7 +31,9 @@ import TableChecksums
     ///
     /// - Parameter profiles: the profiles of the connected slaves, or nil unless this node is a master that accepts writes.
     package func tick(slaves profiles: [NodeID: NodeProfile]?) {
-        let (nowMs, unixMs, intervalMs): (Int, Int, Int?) = (EventLoop.nowMs(), Int(WallClock.unixTimeMs()), context.settings.verify.intervalMs)
+        let nowMs: Int = EventLoop.nowMs()
+        let unixMs: Int = Int(WallClock.unixTimeMs())
+        let intervalMs: Int? = context.settings.verify.intervalMs
         if case .scheduled? = verifier.currentRun?.selection, intervalMs == nil { verifier.endBackgroundWork() }
         guard let profiles else {
             if verifier.currentRun?.selection.isBackground == true { verifier.endBackgroundWork() }

@@ -161,7 +161,8 @@ import TableChecksums
             if snapshots.isSnapshotExpired { return again + names[index...] }
             currentTableName = name.description
             logProgress()
-            let (lineCount, retryCount): (Int, Int) = (outcome.lines.count, again.count)
+            let lineCount: Int = outcome.lines.count
+            let retryCount: Int = again.count
             do throws(VerifyError) {
                 if try await compare(name) { finishedTableCount += 1 } else { again.append(name) }
             } catch .readTooLong {

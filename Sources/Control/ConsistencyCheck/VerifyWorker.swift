@@ -171,7 +171,8 @@ package import TableChecksums
     private func openSnapshot(atLeast sequence: UInt64) async throws(VerifyError) -> VerifyReply {
         try await endSnapshot()
         if sequence > 0 { try await waitUntilApplied(sequence, milliseconds: Self.applyPauseTimeoutMs) }
-        var (isFound, hasNewFile) = (true, false)
+        var isFound = true
+        var hasNewFile = false
         for _ in 0..<20 {
             let status = try await query([Self.beginSnapshotSQL, "SHOW STATUS LIKE 'binlog_snapshot_%'"])[1]
             hasSnapshot = true

@@ -68,7 +68,8 @@ package final class CommandConnection {
     /// After `unreachable`, the connection is unusable.
     @discardableResult package func request(_ line: String, timeoutMs: Int = defaultTimeoutMs) throws(Failure) -> Reply {
         func text(_ bytes: [UInt8]) -> String { String(decoding: bytes, as: UTF8.self) }
-        var (reply, receivedBytes) = (Reply(), 0)
+        var reply = Reply()
+        var receivedBytes = 0
         let deadline = ContinuousClock.now + .milliseconds(timeoutMs)
         do throws(NodeConnection.Failure) { try connection.send(Array((line + "\n").utf8)) } catch { throw .unreachable(error.reason) }
         while receivedBytes <= Self.replyBytesMax {

@@ -98,7 +98,9 @@ struct Console {
             return printErrorWithLocation("\(path) can't be run: \(why)")
         }
         defer { close(descriptor) }
-        let (outer, outerName, before) = (splitter, scriptName, failureCountBeforeSource)
+        let outer = splitter
+        let outerName = scriptName
+        let before = failureCountBeforeSource
         splitter = StatementSplitter()
         scriptName = path
         failureCountBeforeSource = failureCount

@@ -73,7 +73,8 @@ struct OperatorRequest {
     // MARK: The dashboard's event stream
 
     func streamEvents(_ feed: LiveFeed, to client: ClientIdentity) {
-        let (mailbox, loop) = (EventMailbox(), environment.loop)
+        let mailbox = EventMailbox()
+        let loop = environment.loop
         var timer: TimerID?
         func checkLater() {
             timer = loop.after(milliseconds: Self.privilegeRecheckMs) {

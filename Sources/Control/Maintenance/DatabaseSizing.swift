@@ -11,7 +11,8 @@ package struct DatabaseSizing: Equatable, Sendable {
     /// The pool gets half of the memory. On a small machine it gets a quarter, because connections and the node need a
     /// fixed amount.
     package init(memoryBytes: Int, diskFreeBytes: Int = .max) {
-        let (step, share) = (Self.defaultBufferPoolBytes, memoryBytes / (memoryBytes >= 3 * ByteSize.gibibyte ? 2 : 4))
+        let step = Self.defaultBufferPoolBytes
+        let share = memoryBytes / (memoryBytes >= 3 * ByteSize.gibibyte ? 2 : 4)
         bufferPoolBytes = max(step, share / step * step)
         let redo = min(bufferPoolBytes / 4, Self.redoLogBytesMax, diskFreeBytes / 20)
         redoLogBytes = max(Self.defaultRedoLogBytes, redo / ByteSize.mebibyte * ByteSize.mebibyte)

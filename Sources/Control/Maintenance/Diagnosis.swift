@@ -162,7 +162,8 @@ package struct Diagnosis: Sendable {
         }
         if let pool = facts[.variable, "innodb_buffer_pool_size"].flatMap({ Int($0) }), let memory = facts[.memoryBytes]
         {
-            let (advised, tables) = (DatabaseSizing(memoryBytes: memory).bufferPoolBytes, facts[.tableBytes] ?? 0)
+            let advised = DatabaseSizing(memoryBytes: memory).bufferPoolBytes
+            let tables = facts[.tableBytes] ?? 0
             if pool <= advised / 2, pool <= DatabaseSizing.defaultBufferPoolBytes || pool < tables {
                 add(
                     "buffer-pool", [id],

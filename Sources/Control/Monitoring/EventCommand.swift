@@ -35,7 +35,8 @@ import Telemetry
     }
 
     private func runNextCommand() {
-        let (settings, folder) = (context.settings.events, context.directory.path)
+        let settings = context.settings.events
+        let folder = context.directory.path
         guard let incident = queuedIncidents.first, let program = settings.hookCommand.first else { return queuedIncidents = [] }
         let variables: [String: String?] = [
             "DDBNODE_EVENT": incident.eventName, "DDBNODE_NODE": "\(incident.node)", "DDBNODE_SUMMARY": incident.summary,

@@ -18,7 +18,8 @@ extension Monitor {
 
     /// Records that this node has begun to serve as master.
     package func recordMasterChange(_ change: FailoverTimer.MasterChange, in epoch: Epoch) {
-        let (what, ms) = (change.isPlanned ? Incident.switchoverEvent : Incident.failoverEvent, change.writeOutageMs)
+        let what = change.isPlanned ? Incident.switchoverEvent : Incident.failoverEvent
+        let ms = change.writeOutageMs
         context.counters[keyPath: change.isPlanned ? \NodeCounters.switchoverOutages : \.failoverOutages].add(microseconds: ms * 1000)
         if !change.isPlanned { context.counters.lastFailoverUnixMs = Int(WallClock.unixTimeMs()) }
         if !change.isPlanned { unreachableSinceMs[change.formerMaster] = EventLoop.nowMs() - ms }

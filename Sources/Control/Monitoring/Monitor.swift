@@ -77,7 +77,8 @@ package import Telemetry
     }
 
     private func collectMetrics() -> NodeMetrics {
-        let (settings, pool) = (context.settings, monitoredNode.clients.sharedState.poolUsage)
+        let settings = context.settings
+        let pool = monitoredNode.clients.sharedState.poolUsage
         var metrics = NodeMetrics()
         metrics.clusterName = settings.cluster.name
         metrics.nodeReport = monitoredNode.report

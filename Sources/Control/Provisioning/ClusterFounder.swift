@@ -33,9 +33,8 @@ package struct ClusterFounder {
         var configuration = installation.configuration(ConfigurationText(), cluster: clusterName)
         configuration.set("authentication", Authentication.accounts.rawValue)
         configuration.set("tls.clients", clientEncryption.rawValue)
-        let (now, passwordPath) = (
-            Int(WallClock.unixTimeMs() / 1000), password == nil ? installation.companionPath("admin.password") : nil
-        )
+        let now = Int(WallClock.unixTimeMs() / 1000)
+        let passwordPath = password == nil ? installation.companionPath("admin.password") : nil
         try installation.write(configuration, secret: Array(secret.utf8)) {
             try FirstStart.record(
                 InitialAccounts(administrator: administrator, password: password ?? generatedPassword),

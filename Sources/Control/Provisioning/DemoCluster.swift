@@ -99,9 +99,8 @@ package final class DemoCluster {
 
     /// Returns false if the user interrupts the wait.
     private func waitUntilHealthy() throws(CommandFailure) -> Bool {
-        let (client, deadline) = (
-            ClusterClient(NodeAccess(.address(address(1)))), ContinuousClock.now + Self.startTimeout
-        )
+        let client = ClusterClient(NodeAccess(.address(address(1))))
+        let deadline = ContinuousClock.now + Self.startTimeout
         while case let working = (try? client.overview())?.members.count(where: { $0.isWorking && $0.votes }) ?? 0,
             working < 3
         {

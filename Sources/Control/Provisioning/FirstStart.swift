@@ -39,9 +39,8 @@ package struct FirstStart: Sendable {
         guard settings.role == .master, settings.database.mode == .private,
             let data = settings.dataDirectory ?? settings.listenAddress.map({ "./ddbnode-data/node-\($0.port)" })
         else { return nil }
-        let (state, isPending) = (
-            try? NodeDirectory.readStoredState(in: data)?.0, FileIO.exists(data + "/" + StartFiles.firstStart)
-        )
+        let state = try? NodeDirectory.readStoredState(in: data)?.0
+        let isPending = FileIO.exists(data + "/" + StartFiles.firstStart)
         let isNew = state.map { $0.id == nil } ?? !FileIO.exists(data + "/mariadb")
         guard isPending || isNew else { return nil }
         let accounts: InitialAccounts

@@ -137,7 +137,8 @@ package struct Installation {
         text.set("cluster.name", cluster)
         text.set("cluster.secretFile", companionPath("secret"))
         guard !isWitness else { return text }
-        var (disk, path) = (statvfs(), dataPath)
+        var disk = statvfs()
+        var path = dataPath
         while statvfs(path, &disk) != 0, path != "/" { path = TextFile.parentDirectory(of: path) }
         let memory = memoryBytes ?? MachineResources().memoryBytes ?? 0
         let sizing = DatabaseSizing(memoryBytes: memory, diskFreeBytes: Int(clamping: disk.f_bavail * disk.f_frsize))
@@ -211,7 +212,8 @@ package struct Installation {
         guard startsService, SystemService.isAvailable else { return nil }
         try SystemService.start()
         let client = ClusterClient(NodeAccess(.dataDirectory(dataPath)))
-        var (cluster, total): (ClusterOverview?, Int??) = (nil, nil)
+        var cluster: ClusterOverview? = nil
+        var total: Int?? = nil
         do throws(CommandFailure) {
             try client.wait(for: "the node", seconds: 120, terminal) { () throws(CommandFailure) in
                 guard SystemService.isRunning else { throw CommandFailure("the service has stopped") }

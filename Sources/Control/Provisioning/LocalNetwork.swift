@@ -21,7 +21,8 @@ enum LocalNetwork {
 
     /// The numeric addresses of a host. Empty if it cannot be resolved.
     static func resolve(_ host: String) -> [String] {
-        var (hints, list): (addrinfo, UnsafeMutablePointer<addrinfo>?) = (addrinfo(), nil)
+        var hints: addrinfo = addrinfo()
+        var list: UnsafeMutablePointer<addrinfo>? = nil
         hints.ai_socktype = Int32(SOCK_STREAM.rawValue)
         guard getaddrinfo(host, nil, &hints, &list) == 0, let first = list else { return [] }
         defer { freeaddrinfo(first) }

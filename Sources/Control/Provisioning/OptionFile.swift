@@ -87,7 +87,8 @@ struct OptionFile {
     /// Returns the line that keeps database files outside the data directory, if there is one.
     func foreignDirectory(datadir: String) -> Line? {
         lines.first { line in
-            let (name, value) = (String(line.option.name.trimmingPrefix("loose_")), line.option.value)
+            let name = String(line.option.name.trimmingPrefix("loose_"))
+            let value = line.option.value
             return Self.directoryOptions.contains(name) && ![datadir, datadir + "/", ".", "./", ""].contains(value)
                 || name == "innodb_data_file_path" && value.contains("/")
         }
@@ -97,7 +98,8 @@ struct OptionFile {
     ///
     /// - Parameter rejection: returns the installed server's complaint about options, if it has one.
     func translated(rejection: ([DatabaseOption]) -> String?) -> (options: [String: String], dropped: [String]) {
-        var (kept, dropped): ([Line], [String]) = ([], [])
+        var kept: [Line] = []
+        var dropped: [String] = []
         for line in lines {
             let isLogFile =
                 line.option.name.hasSuffix("_file") && line.option.name.contains("log")
@@ -116,7 +118,8 @@ struct OptionFile {
         let hasRejected = rejection(kept.map(\.option)) != nil
         var options: [String: String] = [:]
         for line in kept {
-            let (name, value) = (line.option.name, line.option.value)
+            let name = line.option.name
+            let value = line.option.value
             if hasRejected, let reason = rejection((name.hasPrefix("plugin_") ? [] : plugins) + [line.option]) {
                 dropped.append("\(line.place): \(name) was dropped: \(reason)")
             } else {

@@ -36,7 +36,8 @@ struct PeerDiscovery {
             at: listen, secret: settings.cluster.secret?.bytes, reply: Array(reply.utf8))
         defer { responder.stop() }
         let others = settings.peers.filter { $0 != own }
-        var (machine, reported) = (PeerBootstrap(isFounder: sortedPeers.first == own.description), "")
+        var machine = PeerBootstrap(isFounder: sortedPeers.first == own.description)
+        var reported = ""
         while true {
             let answers = others.map(ask)
             switch machine.roundEnded(answers.map(\.answer)) {
@@ -120,7 +121,8 @@ private final class StatusResponder: Sendable {
         let tls = try secret.map {
             BlockingTransport(try TLSContext.forIncoming(nil, [ClusterKey(secret: $0)]).makeTransport())
         }
-        var (buffer, line): ([UInt8], [UInt8]) = (Array(repeating: 0, count: 4096), [])
+        var buffer: [UInt8] = Array(repeating: 0, count: 4096)
+        var line: [UInt8] = []
         let deadline = ContinuousClock.now + .milliseconds(Self.connectionMs)
         while ContinuousClock.now < deadline, line.count < buffer.count {
             guard isReadable(client) else { continue }

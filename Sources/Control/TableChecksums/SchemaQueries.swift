@@ -13,7 +13,8 @@ package enum SchemaQueries {
         if let database { filter += " AND BINARY d=BINARY \(Quoting.stringLiteral(database))" }
         if let table { filter += " AND BINARY t=BINARY \(Quoting.stringLiteral(table))" }
         if let after {
-            let (database, table) = (Quoting.stringLiteral(after.database), Quoting.stringLiteral(after.table ?? ""))
+            let database = Quoting.stringLiteral(after.database)
+            let table = Quoting.stringLiteral(after.table ?? "")
             filter += " AND (BINARY d>BINARY \(database) OR (BINARY d=BINARY \(database) AND BINARY COALESCE(t,'')>BINARY \(table)))"
         }
         return """

@@ -134,7 +134,8 @@ package struct TableComparison: Sendable {
             }
             return
         }
-        var (fullest, rows) = (referenceNode, wanted.rowCount)
+        var fullest = referenceNode
+        var rows = wanted.rowCount
         for node in differing where sums[node]?.rowCount ?? 0 > rows {
             fullest = node
             rows = sums[node]?.rowCount ?? 0

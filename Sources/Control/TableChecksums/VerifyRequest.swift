@@ -88,7 +88,10 @@ extension VerifyRequest {
         case "nodes": request = .listNodes
         case "prepare": request = .prepareSnapshot
         case "names":
-            let (database, table, after, afterTable) = (text(), text(), text(), text())
+            let database = text()
+            let table = text()
+            let after = text()
+            let afterTable = text()
             request = .listTables(database: database, table: table, after: after.map { TableName(database: $0, table: afterTable) })
         case "shape": request = name().flatMap { name in number().map { .readSchema(name, atLeast: $0) } }
         case "hold": request = .pauseApplying

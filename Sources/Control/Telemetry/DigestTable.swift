@@ -60,7 +60,8 @@ package struct DigestTable: Sendable {
     /// Returns one row, with the fields in `columnNames`, for each of the `most` digests with the greatest total time.
     package func rows(most: Int) -> [[String?]] {
         topByTotalTime(most).map { entry in
-            let (tally, times) = (entry.counters, entry.counters.durations)
+            let tally = entry.counters
+            let times = entry.counters.durations
             var row: [String?] = [Self.digest(of: entry.text), "\(times.count)", "\(tally.errorCount)", "\(tally.rowCount)"]
             for time in [times.totalUs, times.percentile(50), times.percentile(95), times.percentile(99), times.longestUs] {
                 row.append(time?.dividedBy1000Text)

@@ -38,11 +38,13 @@ package final class RowLoader: Sendable {
             expressions[columns.count - 1] = "IF(\(end) >= '2038-01-19 03:14:07', '\(endOfTime)', \(end))"
         }
         let names = columns.map { Quoting.identifier($0.name) }.joined(separator: ",")
-        let (head, literals) = (Array("INSERT INTO \(name) (\(names)) VALUES ".utf8), columns.map(\.literal))
+        let head = Array("INSERT INTO \(name) (\(names)) VALUES ".utf8)
+        let literals = columns.map(\.literal)
         let query =
             "SELECT \(expressions.joined(separator: ",")) FROM \(table.quotedName)"
             + (table.period.isEmpty ? "" : " FOR SYSTEM_TIME ALL")
-        var (statement, rowCount) = (head, 0)
+        var statement = head
+        var rowCount = 0
         try source.forEachRow(query) { values throws(OperationFailure) in
             if statement.count > head.count { statement.append(UInt8(ascii: ",")) }
             Self.append(values, literals, to: &statement)

@@ -154,7 +154,8 @@ package struct DatabasePositions {
     package let hasLogged: Bool, hasReplicated: Bool
 
     fileprivate init(_ found: SmallResult) {
-        let (logged, replicated) = (found["binlog"] ?? "", found["slave"] ?? "")
+        let logged = found["binlog"] ?? ""
+        let replicated = found["slave"] ?? ""
         binlogEnd = Position(list: logged) ?? .start
         appliedAsReplica = Position(list: replicated) ?? .start
         hasLogged = !logged.isEmpty

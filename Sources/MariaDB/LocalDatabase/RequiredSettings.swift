@@ -128,7 +128,8 @@ package struct RequiredSettings: Equatable {
 
     /// A slave does not sync each commit, because its journal can replay them.
     static func durabilitySettings(isMaster: Bool) -> [Setting] {
-        let (enforcement, reason): (Enforcement, String) = (isMaster ? .always : .setAtStart, "an acknowledged write must be on disk")
+        let enforcement: Enforcement = isMaster ? .always : .setAtStart
+        let reason: String = "an acknowledged write must be on disk"
         return [
             Setting("sync_binlog", isMaster ? "1" : "0", enforcement, reason),
             Setting("innodb_flush_log_at_trx_commit", isMaster ? "1" : "2", enforcement, reason),

@@ -34,7 +34,8 @@ final class ArchiveReplay {
 
     /// Returns the position that was reached.
     func run(_ plan: RestorePlan) throws(OperationFailure) -> Position {
-        var (reader, reached) = (ArchiveReader(plan.history, after: plan.base.position), plan.base.position)
+        var reader = ArchiveReader(plan.history, after: plan.base.position)
+        var reached = plan.base.position
         try server.run("RESET SLAVE ALL", "SET GLOBAL gtid_slave_pos='\(reached.gtid?.description ?? "")'")
         // A base backup has no rows of MEMORY tables, so changes to them may find none.
         let memoryTables = try Table.all(on: server).filter { $0.engine == "MEMORY" }

@@ -104,9 +104,8 @@ package final class RestoredDatabase {
         )
     {
         let restored = try RestoredDatabase(plan, work: work, program: program, progress: progress)
-        let (count, earlier) = (
-            try restored.checkTables(), try plan.history.bases(strictly: true).filter { $0.name != plan.base.name }
-        )
+        let count = try restored.checkTables()
+        let earlier = try plan.history.bases(strictly: true).filter { $0.name != plan.base.name }
         progress("reading the earlier backups")
         for base in earlier { for index in 0..<base.partCount { _ = try plan.history.readPart(index, of: base) } }
         if let oldest = earlier.first, oldest.position < plan.base.position {

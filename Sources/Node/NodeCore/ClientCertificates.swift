@@ -57,7 +57,8 @@ package enum ClientCertificates {
 
     /// Returns the generated certificate. It is stored so that clients can keep trusting it, and regenerated if either file is missing.
     private static func loadOrGenerateIdentity(in folder: String, _ address: String) throws(Problem) -> TLSIdentity {
-        let (certificate, key) = ("\(folder)/\(generatedCertificateFile)", "\(folder)/\(generatedKeyFile)")
+        let certificate = "\(folder)/\(generatedCertificateFile)"
+        let key = "\(folder)/\(generatedKeyFile)"
         do {
             if let kept = try TextFile.read(key), let shown = try TextFile.read(certificate) {
                 return TLSIdentity(key: Array(kept.utf8), certificates: Array(shown.utf8))

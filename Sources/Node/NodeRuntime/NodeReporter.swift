@@ -117,7 +117,8 @@ import Telemetry
             StatusField("database.corrections", supervisor.driftMonitor.correctionCount), StatusField("members", members.isEmpty ? "-" : members),
             StatusField("failover", failoverDescription), StatusField("uptime_ms", EventLoop.nowMs() - startedMs),
         ]
-        let (pool, tls) = (clients.sharedState.poolUsage, settings.tls.clientEncryption.rawValue)
+        let pool = clients.sharedState.poolUsage
+        let tls = settings.tls.clientEncryption.rawValue
         let access = [
             StatusField("tls", context.certificateDaysLeft.map { "\(tls), the node's certificate expires in \($0) days" } ?? tls),
             StatusField("authentication", authenticationDescription), StatusField("guessing", clients.loginQueue.guessingSummary),
@@ -143,7 +144,8 @@ import Telemetry
     }
 
     private var failoverDescription: String {
-        let (voters, holders) = (configuration.voters.count, configuration.dataVoters.count)
+        let voters = configuration.voters.count
+        let holders = configuration.dataVoters.count
         if isFailoverPaused { return "paused: no other node takes over by itself until .resume" }
         if context.hasAutomaticFailover { return "automatic: \(configuration.majoritySize) of \(voters) nodes must be able to reach each other" }
         if settings.failover.mode == .manual { return "manual (failover.mode is manual): run .promote on the node that should become master" }
@@ -172,7 +174,8 @@ import Telemetry
 
     var health: Health {
         if let removal = membership.removalError { return .problem("Not serving: \(removal.messageText).") }
-        let (own, role) = (roleIndependentProblems, roleHealth)
+        let own = roleIndependentProblems
+        let role = roleHealth
         let all = own + [role.problem ?? (own.isEmpty ? roles.current.follower?.clusterProblem : nil)].compactMap { $0 }
         return all.isEmpty ? role : .problem(all.joined(separator: " "))
     }
@@ -236,7 +239,9 @@ extension NodeReporter: MonitoredNode {
     func storePauseState(pausedFor master: NodeID?) -> Bool { failoverPause.store(pausedFor: master) }
 
     var report: NodeReport {
-        let (own, isRemoved, probe) = (roles.nodes().first { $0.id == context.id }, context.directory.state.isRemoved, context.probe)
+        let own = roles.nodes().first { $0.id == context.id }
+        let isRemoved = context.directory.state.isRemoved
+        let probe = context.probe
         let scheme = settings.tls.clientEncryption == .require ? "https" : "http"
         var report = NodeReport()
         report.id = Int(context.id.rawValue)

@@ -29,7 +29,9 @@ package struct AuthenticatedCipher: Sendable {
     private func crypt(_ input: ArraySlice<UInt8>, _ nonce: [UInt8], _ tag: inout [UInt8], _ context: String, seals: Bool) -> [UInt8]? {
         let cipher = EVP_CIPHER_CTX_new()
         defer { EVP_CIPHER_CTX_free(cipher) }
-        var (output, rest, count) = ([UInt8](repeating: 0, count: input.count), [UInt8](repeating: 0, count: Self.tagBytes), Int32(0))
+        var output = [UInt8](repeating: 0, count: input.count)
+        var rest = [UInt8](repeating: 0, count: Self.tagBytes)
+        var count = Int32(0)
         guard let length = Int32(exactly: input.count), EVP_CipherInit_ex(cipher, EVP_aes_256_gcm(), nil, key, nonce, seals ? 1 : 0) == 1,
             context.isEmpty || EVP_CipherUpdate(cipher, nil, &count, context, Int32(context.utf8.count)) == 1,
             input.isEmpty || input.withUnsafeBufferPointer({ EVP_CipherUpdate(cipher, &output, &count, $0.baseAddress, length) }) == 1,

@@ -57,7 +57,8 @@ extension EnvironmentVariables {
         let location = TextLocation(line: 1, column: 1)
         let (json, problems) = JSONReader.read(Array(text.utf8))
         let items = text.split { $0 == "," || $0.isWhitespace }.map { JSONValue(content: .string(String($0)), location: location) }
-        let (string, list) = (JSONValue(content: .string(text), location: location), JSONValue(content: .array(items), location: location))
+        let string = JSONValue(content: .string(text), location: location)
+        let list = JSONValue(content: .array(items), location: location)
         guard let json, problems.isEmpty else { return [string, list] }
         return switch json.content {
         case .array, .object: [json, string]

@@ -28,7 +28,8 @@ package enum OptionRules {
 
     /// Returns nil if the option is allowed.
     package static func refusal(of option: DatabaseOption) -> Refusal? {
-        let (name, value) = (option.name, option.value.uppercased())
+        let name = option.name
+        let value = option.value.uppercased()
         for prefix in ["loose_", "skip_", "disable_", "enable_", "maximum_", "autoset_"] where name.hasPrefix(prefix) {
             let isNegation = prefix == "skip_" || prefix == "disable_"
             let meant = isNegation ? (isOff(value) ? "ON" : "OFF") : value

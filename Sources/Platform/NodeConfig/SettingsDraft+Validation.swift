@@ -242,7 +242,8 @@ extension SettingsDraft {
             let message = "must be more than twice replication.heartbeatMs (\(replication.heartbeatMs)), is \(replication.peerTimeoutMs)"
             recordError("replication.peerTimeoutMs", message)
         }
-        let (segment, most) = (replication.journalSegmentBytes, replication.journalBytesMax)
+        let segment = replication.journalSegmentBytes
+        let most = replication.journalBytesMax
         if isValid("replication.journalSegmentBytes"), isValid("replication.journalBytesMax"), most < 2 * segment {
             recordError("replication.journalBytesMax", "must be at least twice replication.journalSegmentBytes (\(segment)), is \(most)")
         }

@@ -162,7 +162,8 @@ package final class AuditLog: Sendable {
 
     /// Detects external log rotation.
     private func wasMovedOrDeleted(_ file: File) -> Bool {
-        var (own, there) = (stat(), stat())
+        var own = stat()
+        var there = stat()
         return fstat(file.descriptor, &own) != 0 || stat(file.path, &there) != 0 || own.st_ino != there.st_ino
     }
 

@@ -119,7 +119,8 @@ package struct LineLogHandler: LogHandler {
     }
 
     private static func jsonString(_ text: String) -> String {
-        var (text, out) = (text, [UInt8]())
+        var text = text
+        var out = [UInt8]()
         text.withUTF8 { JSONText.append(string: UnsafeRawBufferPointer($0), to: &out) }
         return String(decoding: out, as: UTF8.self)
     }

@@ -58,7 +58,8 @@ package enum FileIO {
         var done = 0
         while done < bytes.count {
             let count = bytes.withUnsafeBytes { all in
-                let (rest, left) = (all.baseAddress.map { $0 + done }, all.count - done)
+                let rest = all.baseAddress.map { $0 + done }
+                let left = all.count - done
                 return offset.map { pwrite(descriptor, rest, left, off_t($0 + done)) }
                     ?? Glibc.write(descriptor, rest, left)
             }

@@ -41,9 +41,8 @@ package struct MachineResources {
             guard fields.count == 3,
                 fields[1].split(separator: ",", omittingEmptySubsequences: false).contains(controller[...])
             else { continue }
-            let (mount, path) = (
-                "/sys/fs/cgroup" + (controller.isEmpty ? "" : "/" + controller), fields[2].split(separator: "/")
-            )
+            let mount = "/sys/fs/cgroup" + (controller.isEmpty ? "" : "/" + controller)
+            let path = fields[2].split(separator: "/")
             return (0...path.count).map { mount + path.prefix($0).map { "/" + $0 }.joined() }
         }
         return []

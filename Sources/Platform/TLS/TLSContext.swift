@@ -90,7 +90,8 @@ package final class TLSContext: @unchecked Sendable {
     /// nodes always keeps the suite that the pre-shared key needs.
     private func restrict(ciphers: String) throws(TransportError) {
         let names = ciphers.split(separator: ":")
-        let (new, old) = (names.filter { $0.hasPrefix("TLS_") }, names.filter { !$0.hasPrefix("TLS_") })
+        let new = names.filter { $0.hasPrefix("TLS_") }
+        let old = names.filter { !$0.hasPrefix("TLS_") }
         if !new.isEmpty {
             let kept = isServer && !preSharedKeys.isEmpty ? ["TLS_AES_128_GCM_SHA256"] : []
             guard SSL_CTX_set_ciphersuites(pointer, (new.map(String.init) + kept).joined(separator: ":")) == 1 else {

@@ -67,7 +67,8 @@ package struct ApplyPlanner: Sendable {
         -> Step
     {
         let mayMerge = options.omitsBinlog && lastSent != nil
-        var (merger, events): (TransactionMerger, [Range<Int>]) = (TransactionMerger(bytes), [])
+        var merger: TransactionMerger = TransactionMerger(bytes)
+        var events: [Range<Int>] = []
         guard let (header, first, rows) = try scanTransaction(bytes, at: 0, &events) else { return .incomplete }
         if let change = unapprovedChange(first, rows, bytes: UnsafeRawBufferPointer(rebasing: bytes[..<(events.last?.upperBound ?? 0)])) {
             return .awaitsApproval(change)
@@ -164,7 +165,9 @@ package struct ApplyPlanner: Sendable {
     ) throws(BinlogError) -> (EventHeader, GTIDEvent, ChangedRows)? {
         let head = UnsafeRawBufferPointer(rebasing: bytes[start...])
         guard let first = EventHeader(head), first.type == .gtid else { return nil }
-        var (tracker, rows, offset) = (GroupTracker(), ChangedRows(limits: rowLimits), start)
+        var tracker = GroupTracker()
+        var rows = ChangedRows(limits: rowLimits)
+        var offset = start
         events.removeAll(keepingCapacity: true)
         while let header = EventHeader(UnsafeRawBufferPointer(rebasing: bytes[offset...])), header.eventBytes <= bytes.count - offset {
             try header.checkLength()

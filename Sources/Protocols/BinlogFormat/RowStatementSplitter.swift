@@ -45,7 +45,8 @@ package struct RowStatementSplitter: Sendable {
             return maps.append(contentsOf: event)
         }
         guard begin(event, nextType: nextType, send: send) else { return send(event) }
-        var (copy, patch) = ([UInt8](event), EndPatch(eventBytes: event.count))
+        var copy = [UInt8](event)
+        var patch = EndPatch(eventBytes: event.count)
         patch.apply(to: &copy, checksum)
         copy.withUnsafeBytes(send)
     }

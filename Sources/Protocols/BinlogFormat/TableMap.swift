@@ -61,7 +61,8 @@ package struct TableMap {
     func imageCount(in event: UnsafeRawBufferPointer, bitmapCount: Int) -> Int? {
         var offset = Self.bodyOffset
         guard let widths, !widths.isEmpty, Self.readCount(event, &offset) == widths.count else { return nil }
-        let (bitmapBytes, end) = ((widths.count + 7) / 8, event.count - checksumBytes)
+        let bitmapBytes = (widths.count + 7) / 8
+        let end = event.count - checksumBytes
         offset += bitmapCount * bitmapBytes
         var count = 0
         while offset + bitmapBytes <= end {
@@ -117,11 +118,13 @@ package struct TableMap {
         case 252, 140, 255: return .prefixed(next())
         // DECIMAL stores nine digits in four bytes, on either side of the point.
         case 246:
-            let (precision, scale) = (next(), next())
+            let precision = next()
+            let scale = next()
             return .fixed([max(0, precision - scale), scale].reduce(0) { $0 + $1 / 9 * 4 + ($1 % 9 + 1) / 2 })
         // ENUM and SET have their own type in the metadata. CHAR has the two high bits of its length there, inverted.
         case 254:
-            let (realType, length) = (next(), next())
+            let realType = next()
+            let length = next()
             return realType == 247 || realType == 248 ? .fixed(length) : .prefixed(realType & 0x30 == 0x30 ? 1 : 2)
         default: return nil
         }

@@ -42,7 +42,8 @@ struct TransactionMerger {
 
     /// Returns nil unless the event is an uncompressed row event whose flags fit one byte.
     private func rowFlags(_ range: Range<Int>) -> UInt8? {
-        let (kind, event) = (type(of: range), event(range))
+        let kind = type(of: range)
+        let event = event(range)
         guard kind == .writeRowsV1 || kind == .updateRowsV1 || kind == .deleteRowsV1, event.count > TableMap.bodyOffset + checksumBytes,
             event[RowEvent.flagsOffset + 1] == 0
         else { return nil }

@@ -114,7 +114,8 @@ package struct HTTPReader {
     }
 
     private static func percentDecoded(_ text: ArraySlice<UInt8>) throws(HTTPParseError) -> String {
-        var (rest, bytes) = (text, ArraySlice<UInt8>())
+        var rest = text
+        var bytes = ArraySlice<UInt8>()
         while var byte = rest.popFirst() {
             if byte == UInt8(ascii: "%") {
                 guard rest.count >= 2, let value = UInt8(rest.prefix(2).text, radix: 16) else {

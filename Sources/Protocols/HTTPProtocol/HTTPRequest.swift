@@ -34,7 +34,9 @@ package struct HTTPRequest: Equatable, Sendable {
     private static let base64Digits = Array("ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/".utf8)
 
     private static func decoded(base64 text: Substring.UTF8View) -> [UInt8]? {
-        var (bytes, held, bits) = ([UInt8](), 0, 0)
+        var bytes = [UInt8]()
+        var held = 0
+        var bits = 0
         for digit in text.prefix(while: { $0 != UInt8(ascii: "=") }) {
             guard let value = base64Digits.firstIndex(of: digit) else { return nil }
             held = (held << 6 | value) & 0xffff

@@ -59,7 +59,8 @@ package struct SessionChange: Sendable, Equatable {
 
     /// Returns a report that a variable has this value.
     package static func stateInfo(variable name: String, _ value: String) -> [UInt8] {
-        var (entry, report): ([UInt8], [UInt8]) = ([], [Kind.systemVariables])
+        var entry: [UInt8] = []
+        var report: [UInt8] = [Kind.systemVariables]
         for text in [name, value] { entry.append(lengthEncoded: Array(text.utf8)) }
         report.append(lengthEncoded: entry)
         return report

@@ -18,7 +18,8 @@ package enum Privilege {
 
     /// Calls `done` with nil if the client has the privilege. On a node without accounts every client has it, except on a witness.
     package func check(_ client: ClientIdentity, done: @escaping (ReplyError?) -> Void) {
-        let (authenticator, settings) = (client.authenticator, client.authenticator.node.facts.settings)
+        let authenticator = client.authenticator
+        let settings = client.authenticator.node.facts.settings
         let concernsCluster: Bool =
             switch self {
             case .operateCluster, .importAccounts: true

@@ -21,7 +21,8 @@ final class CompressedStream: IterationEndWork {
     /// Calls `body` with the content of each complete frame. Returns false if the stream is corrupt or inflates to more than `bytesMax`.
     func decompress(_ bytes: UnsafeRawBufferPointer, bytesMax: Int, _ body: (UnsafeRawBufferPointer) -> Void) -> Bool {
         inputBuffer.append(contentsOf: bytes)
-        var (start, room) = (0, bytesMax)
+        var start = 0
+        var room = bytesMax
         while inputBuffer.count - start >= Self.frameHeaderBytes {
             let count = readLengthField(at: start), whole = readLengthField(at: start + 4)
             let end = start + Self.frameHeaderBytes + count

@@ -149,7 +149,8 @@ extension MySQLFrontEnd {
     /// Performs the next queued COM_CHANGE_USER. All earlier requests have been answered, and later ones wait until the login has finished.
     func beginChangeOfUser() {
         guard !pendingUserChanges.isEmpty else { return session.answer([]) }
-        let (change, capabilities) = (pendingUserChanges.removeFirst(), replies.capabilities)
+        let change = pendingUserChanges.removeFirst()
+        let capabilities = replies.capabilities
         let collation = change.collation ?? 45
         channel.resumeReading()
         authenticate(

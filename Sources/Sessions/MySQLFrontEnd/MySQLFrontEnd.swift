@@ -270,7 +270,8 @@ final class MySQLFrontEnd: ChannelHandler, FrontEnd {
         }
         var values: StatementValues = readValues(statement)
         values.parsingSettings = statement.prepared?.parsingSettings
-        let (form, isCall) = (StatementForm.execution(values), ReplyEncoding.isCall(statement.sql))
+        let form = StatementForm.execution(values)
+        let isCall = ReplyEncoding.isCall(statement.sql)
         enqueue(.statement(statement.sql, form), ReplyEncoding(kind: .result, statement: statement, hasCursor: statement.hasCursor, isCall: isCall))
     }
 

@@ -50,7 +50,8 @@ final class RetainedDump {
     }
 
     private func payloads(of bytes: [UInt8]) -> [[UInt8]] {
-        var (rest, result): (ArraySlice<UInt8>, [[UInt8]]) = (bytes[...], [])
+        var rest: ArraySlice<UInt8> = bytes[...]
+        var result: [[UInt8]] = []
         while !rest.isEmpty {
             let length = rest.dropFirst(Self.lengthOffset).prefix(4).reversed().reduce(0) { $0 << 8 | Int($1) }
             let payload = [0] + rest.prefix(length)

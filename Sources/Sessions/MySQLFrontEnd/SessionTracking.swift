@@ -44,7 +44,8 @@ struct SessionTracking {
     }
 
     private func trackedVariableChanges(_ entry: UnsafeRawBufferPointer) -> [UInt8] {
-        var (reader, wanted) = (PayloadReader(entry), [UInt8]())
+        var reader = PayloadReader(entry)
+        var wanted = [UInt8]()
         while !reader.unreadBytes.isEmpty, let name = try? reader.lengthEncodedString(), let value = try? reader.lengthEncodedString() {
             guard isTracked(String(decoding: name, as: UTF8.self)) else { continue }
             wanted.append(lengthEncoded: [UInt8](name))

@@ -75,7 +75,8 @@ struct StatementRouter {
     }
 
     private func routeOnSlave(_ statement: Statement) -> Route {
-        let (kind, facts) = (statement.classification, statement.classification.sessionFacts)
+        let kind = statement.classification
+        let facts = statement.classification.sessionFacts
         if localPins.contains(.transaction) { return routeInLocalTransaction(statement) }
         if isBoundToMaster { return .master }
         // A replica that connects to this port reads this node's binlog.
@@ -101,7 +102,8 @@ struct StatementRouter {
 
     /// A local transaction is read-only, and MariaDB itself refuses a write in it.
     private func routeInLocalTransaction(_ statement: Statement) -> Route {
-        let (kind, isPreparation) = (statement.classification, statement.form.isPreparation)
+        let kind = statement.classification
+        let isPreparation = statement.form.isPreparation
         if kind.statementCount == 1, kind.transactionVerb == .begin(readOnly: false), !isPreparation,
             localPins.isSubset(of: [.transaction, .variables])
         {

@@ -64,7 +64,8 @@ package final class ClientService {
     private var anonymousPerHostMax: Int { limits.connectionsMax / Self.anonymousPerHostDivisor }
 
     private func makeAnonymousEntry(_ session: ClientSession) -> ClientSlots.AnonymousClient {
-        let (number, loop) = (session.identity.clientNumber, environment.loop)
+        let number = session.identity.clientNumber
+        let loop = environment.loop
         return ClientSlots.AnonymousClient(
             session: number, host: session.identity.host, evictForNewClient: loop.makeCallback { [weak self] in self?.evictForNewClient(number) },
             evictForHostLimit: loop.makeCallback { [weak self] in self?.evictForHostLimit(number) })
@@ -94,7 +95,8 @@ package final class ClientService {
     // MARK: Events from the node
 
     func use(_ database: ClientDatabase) {
-        let (old, new) = (environment.defaults, database.defaults)
+        let old = environment.defaults
+        let new = database.defaults
         if !old.isLoadedFromDatabase {
             // Drivers that logged in before the database was up were given status flags that have turned out wrong.
             if new.statusFlags != old.statusFlags { for session in Array(sessions.values) where session.isDriver { session.close() } }
@@ -145,7 +147,9 @@ package final class ClientService {
     }
 
     private func disconnectIfExpired(_ session: ClientSession) {
-        let (identity, nowMs, idleMs) = (session.identity, EventLoop.nowMs(), limits.idleTimeoutMs)
+        let identity = session.identity
+        let nowMs = EventLoop.nowMs()
+        let idleMs = limits.idleTimeoutMs
         session.closeIfNamedLocksLost()
         // A login that waits for the database has its own time limit.
         if identity.isLoginOverdue, !identity.isLoggingIn { session.disconnect(with: .loginTimedOut) }

@@ -321,7 +321,8 @@ package final class ClientSession: IterationEndWork {
     ///
     /// - Parameter holdsReplayable: whether a transaction that can be replayed stops here, and no longer counts.
     func activeWork(endingReaderAfterMs idleMs: Int, holdsReplayable: Bool) -> ActiveWork? {
-        let (connection, isReplayable) = (statementDriver.localExecutor.connection, statementDriver.replayer.canSurviveSwitchover)
+        let connection = statementDriver.localExecutor.connection
+        let isReplayable = statementDriver.replayer.canSurviveSwitchover
         if carriesVariables(graceMs: idleMs) { return ActiveWork(connectionID: connection.currentConnection?.connectionID ?? 0, isReplayable: true) }
         if holdsReplayable, isReplayable {
             scope.state.holdForSwitchover()
@@ -376,7 +377,8 @@ package final class ClientSession: IterationEndWork {
 
     /// The session's row in the output of `.sessions`.
     var sessionRow: SessionRow {
-        let (nowMs, statement) = (EventLoop.nowMs(), scope.replies.currentStatement)
+        let nowMs = EventLoop.nowMs()
+        let statement = scope.replies.currentStatement
         let address = identity.account?.clientHost ?? identity.remoteAddress ?? "local"
         let state: SessionRow.State =
             !identity.maySendRequests ? .loggingIn : readsBinlog ? .replica : !isIdle ? .running : scope.state.inTransaction ? .inTransaction : .idle

@@ -148,7 +148,8 @@ final class StatementDriver {
     }
 
     private func send(_ reply: SessionMachine.Reply) {
-        let (replies, tls) = (scope.replies, scope.identity)
+        let replies = scope.replies
+        let tls = scope.identity
         switch reply {
         case .alreadyWritten: break
         case .error(let error): replies.failed(error)

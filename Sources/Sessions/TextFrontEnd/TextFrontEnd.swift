@@ -91,7 +91,8 @@ final class TextFrontEnd: ChannelHandler, FrontEnd {
 
     /// Moves a connection from another node off this client loop and onto the node's main event loop.
     private func handOverNodeConnection(_ take: @escaping @LoopActor @Sendable (any PeerConnectionHandler, Connection, [UInt8]) -> Void) {
-        let (nodes, rest) = (acceptor.peerHandler, reader.drainRemainingBytes())
+        let nodes = acceptor.peerHandler
+        let rest = reader.drainRemainingBytes()
         session.connectionEnded()
         guard let connection = channel.detachConnection() else { return }
         LoopActor.post { take(nodes, connection, rest) }

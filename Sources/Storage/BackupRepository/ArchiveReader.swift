@@ -46,9 +46,11 @@ package struct ArchiveReader {
     private mutating func read(_ segment: History.Segment, _ body: (Item) throws(OperationFailure) -> Bool)
         throws(OperationFailure) -> Bool
     {
-        var (splitter, tracker, isSkipping, isStopped, reached) = (
-            EventSplitter(), GroupTracker(), false, false, position
-        )
+        var splitter = EventSplitter()
+        var tracker = GroupTracker()
+        var isSkipping = false
+        var isStopped = false
+        var reached = position
         defer { position = reached }
         for (index, name) in segment.objectNames.enumerated() where !isStopped {
             let bytes = try history.repository.read("\(history.id)/\(name)")

@@ -25,7 +25,8 @@ struct RequestSigner: Sendable {
 
     /// - Parameter headers: have names in lower case, and include `host`, `x-amz-date` and `x-amz-content-sha256`.
     func authorization(_ method: String, path: String, query: [String: String], headers: [String: String]) -> String {
-        let (sorted, time) = (headers.sorted(by: <), headers["x-amz-date"] ?? "")
+        let sorted = headers.sorted(by: <)
+        let time = headers["x-amz-date"] ?? ""
         let names = sorted.map(\.key).joined(separator: ";")
         let request = [
             method, Self.escaped(path, keepsSlashes: true), Self.queryText(query),

@@ -15,7 +15,8 @@ package struct RestorePlan: Sendable {
     )
         throws(OperationFailure)
     {
-        var (candidates, windows): ([(history: History, base: History.Base)], [String]) = ([], [])
+        var candidates: [(history: History, base: History.Base)] = []
+        var windows: [String] = []
         // Histories reuse GTIDs, so a GTID from a live cluster means its own history.
         let namesGTID = if case .time = target { false } else { target != .latest }
         let histories = try repository.histories(only: id ?? (namesGTID ? preferred : nil))

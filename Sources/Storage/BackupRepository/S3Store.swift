@@ -41,10 +41,8 @@ final class S3Store: ObjectStore {
         signer = RequestSigner(accessKeyID: id, secretKey: secret, region: region)
         sessionToken = environment["AWS_SESSION_TOKEN"]
         let parts = url.dropFirst("s3://".count).split(separator: "/").map(String.init)
-        let (bucket, given) = (
-            parts.first ?? "",
-            settings.endpoint ?? environment["AWS_ENDPOINT_URL_S3"] ?? environment["AWS_ENDPOINT_URL"]
-        )
+        let bucket = parts.first ?? ""
+        let given = settings.endpoint ?? environment["AWS_ENDPOINT_URL_S3"] ?? environment["AWS_ENDPOINT_URL"]
         // A certificate's wildcard does not cover a bucket name with dots.
         let isInHost = given == nil && !bucket.contains(".")
         let endpoint = given ?? "https://\(isInHost ? bucket + "." : "")s3.\(region).amazonaws.com"
@@ -65,9 +63,8 @@ final class S3Store: ObjectStore {
     func remove(_ name: String) throws(OperationFailure) { _ = try request("DELETE", key: prefix + name) }
 
     func list(_ directory: String) throws(OperationFailure) -> [String] {
-        var (names, query): (Set<String>, [String: String]) = (
-            [], ["list-type": "2", "delimiter": "/", "prefix": prefix + directory + "/"]
-        )
+        var names: Set<String> = []
+        var query: [String: String] = ["list-type": "2", "delimiter": "/", "prefix": prefix + directory + "/"]
         while true {
             let page = String(decoding: try request("GET", key: "", query: query) ?? [], as: UTF8.self)
             guard page.contains("<ListBucketResult") else {
@@ -107,7 +104,8 @@ final class S3Store: ObjectStore {
             let code = perform(
                 method, path: key.isEmpty && !bucketPath.isEmpty ? bucketPath : bucketPath + "/" + key, query, body,
                 on: handle)
-            let (status, reply) = (ddb_curl_status(handle.curl), handle.body)
+            let status = ddb_curl_status(handle.curl)
+            let reply = handle.body
             handle.body = []
             if code == CURLE_OK, (200..<300).contains(status) { return reply }
             let error = Self.elements("Code", in: String(decoding: reply.prefix(4096), as: UTF8.self)).first ?? ""
@@ -127,14 +125,12 @@ final class S3Store: ObjectStore {
         -> CURLcode
     {
         var headers = ["host": host, "x-amz-date": Moment.now.text.filter { $0 != "-" && $0 != ":" }]
-        (headers["x-amz-content-sha256"], headers["x-amz-security-token"]) = (
-            Digests.hex(Digests.sha256(body ?? [])), sessionToken
-        )
+        headers["x-amz-content-sha256"] = Digests.hex(Digests.sha256(body ?? []))
+        headers["x-amz-security-token"] = sessionToken
         headers["authorization"] = signer.authorization(method, path: path, query: query, headers: headers)
         let lines = headers.map { "\($0): \($1)" } + ["Expect:", "Content-Type: application/octet-stream"]
-        let (list, curl) = (
-            lines.reduce(nil as UnsafeMutablePointer<curl_slist>?) { curl_slist_append($0, $1) }, handle.curl
-        )
+        let list = lines.reduce(nil as UnsafeMutablePointer<curl_slist>?) { curl_slist_append($0, $1) }
+        let curl = handle.curl
         defer { curl_slist_free_all(list) }
         curl_easy_reset(curl)
         let url =

@@ -23,7 +23,7 @@ struct CampaignCommand: ParsableCommand {
     @Option(help: "The nodes' failover.electionTimeoutMs, 200 to 60000.") var electionTimeoutMs = 1000
     @Flag(help: "Put all nodes on loopback, without partitions, though namespaces could be made.") var loopback = false
     @Flag(help: "Don't expect that the nodes choose a new master: an old one comes back.") var noFailover = false
-    @Option(help: ArgumentHelp("Also run generated workloads, with this PYTHONPATH.", valueName: "path"))
+    @Option(help: ArgumentHelp("Also run generated workloads, from the Python packages in this directory.", valueName: "directory"))
     var generated: String?
 
     func validate() throws {

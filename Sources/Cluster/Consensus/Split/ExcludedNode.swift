@@ -54,7 +54,8 @@ package struct ExcludedNode: Sendable {
     /// - Parameter list: The forced side's member list.
     package func decide(_ claim: SplitClaim, _ split: Split, _ list: MemberList) -> SplitVerdict {
         let common: UInt64 = commonSequence(claim)
-        let (theyWrote, weWrote): (Bool, Bool) = (claim.lastWrite ?? 0 > common, hasWrites(missingFrom: claim, split))
+        let theyWrote: Bool = claim.lastWrite ?? 0 > common
+        let weWrote: Bool = hasWrites(missingFrom: claim, split)
         // The winner's epoch must be the later one, so that its votes, lists and entries prevail over all that the loser has sent.
         let join: SplitVerdict = claim.epoch > epoch ? .join : .outbid
         switch role {

@@ -34,9 +34,8 @@ struct TargetCluster: Sendable {
     /// Only a role's administrator can grant it, and the node's own accounts must not change. Account statements
     /// therefore run under an account of the import, which creates every role.
     func connectForAccounts(creatingOn main: BlockingConnection) throws(OperationFailure) -> BlockingConnection {
-        let (account, password) = (
-            Self.accountsUser + "@localhost", "DDb-0_" + Digests.hex(Digests.sha256(key + "accounts".utf8))
-        )
+        let account = Self.accountsUser + "@localhost"
+        let password = "DDb-0_" + Digests.hex(Digests.sha256(key + "accounts".utf8))
         let hash = "*" + Digests.hex(Digests.sha1(Digests.sha1(Array(password.utf8)))).uppercased()
         let grants = (try? main.textColumn("SHOW GRANTS FOR \(account)")) ?? []
         if !grants.contains(where: { $0.contains(hash) }) {

@@ -15,7 +15,8 @@ enum ImportedObjects {
 
     /// The databases that the cluster had before were empty, and are left so.
     static func drop(_ record: ImportRecord) throws(OperationFailure) {
-        let (target, existing) = (record.connection, record.list(.existing))
+        let target = record.connection
+        let existing = record.list(.existing)
         let populated = Set(
             try Definition.list(on: target).filter { $0.kind != .database }.map { Quoting.identifier($0.database) })
         for name in try databases(on: target) {

@@ -27,9 +27,9 @@ final class InitialCopy {
 
     func run() throws(OperationFailure) {
         progress.describe("creating the schema")
-        let (definitions, accounts, tables) = (
-            try Definition.all(on: source), try Account.all(on: source), try Table.all(on: source)
-        )
+        let definitions = try Definition.all(on: source)
+        let accounts = try Account.all(on: source)
+        let tables = try Table.all(on: source)
         try create([.database, .sequence, .table], definitions)
         let zones = try Table.timeZoneTables(on: source)
         let hasZones = try source.textValue("SELECT COUNT(*) FROM mysql.time_zone") != "0"
@@ -108,9 +108,9 @@ final class InitialCopy {
         // More connections than cores only interleave the rows, which leaves pages half full.
         let count = min(TargetCluster.loaderCount, max(2, Int(ddb_core_count())))
         let connections = try (0..<count).map { index throws(OperationFailure) in try cluster.connect(.loader(index)) }
-        let (loader, start, total) = (
-            try RowLoader(connections), ContinuousClock.now, tables.reduce(0) { $0 + $1.bytes }
-        )
+        let loader = try RowLoader(connections)
+        let start = ContinuousClock.now
+        let total = tables.reduce(0) { $0 + $1.bytes }
         var finishedBytes = 0
         progress.send { $0.copyBegan(totalBytes: total) }
         func copy(_ table: Table) throws(OperationFailure) {
@@ -177,7 +177,9 @@ final class InitialCopy {
     }
 
     private func copySettings() throws(OperationFailure) {
-        let (theirs, ours, existing) = (try source.variables(), try target.variables(), record.list(.existing))
+        let theirs = try source.variables()
+        let ours = try target.variables()
+        let existing = record.list(.existing)
         let differing = SourceCheck.copiedVariables.filter { theirs[$0] != nil && theirs[$0] != ours[$0] }
         for name in differing {
             let text = theirs[name] ?? ""

@@ -24,8 +24,10 @@ struct Comparison {
 
     /// Throws if the two sides differ.
     func run() throws(OperationFailure) {
-        let (source, target) = (try server.connect(), try cluster.connect(nil))
-        let (objects, tables) = (try Definition.list(on: source).map(\.label), try Table.all(on: source))
+        let source = try server.connect()
+        let target = try cluster.connect(nil)
+        let objects = try Definition.list(on: source).map(\.label)
+        let tables = try Table.all(on: source)
         let snapshot = try SourceSnapshot(server, tables: tables, timeoutSeconds: Self.timeoutSeconds)
         var sums: [String: [[String]]] = [:]
         for table in tables where !table.isTransactional {

@@ -121,7 +121,8 @@ final class BinlogFollower {
     }
 
     private func commit() throws(OperationFailure) {
-        let (position, created) = (batchEnd.position.description, batchEnd.fileCreated.map(String.init) ?? "")
+        let position = batchEnd.position.description
+        let created = batchEnd.fileCreated.map(String.init) ?? ""
         guard position != record[.position] || created != record[.fileCreated] else { return }
         try send(batch)
         var changes: [ImportRecord.Key: String] = [.position: position, .fileCreated: created]

@@ -128,7 +128,8 @@ struct BinlogTranslator {
 
     /// Reads the two names of a table map, each of which has a length before it and a NUL after it.
     private static func names(in bytes: ArraySlice<UInt8>) -> [String] {
-        var (rest, names): (ArraySlice<UInt8>, [String]) = (bytes, [])
+        var rest: ArraySlice<UInt8> = bytes
+        var names: [String] = []
         while names.count < 2, let count = rest.popFirst().map(Int.init), rest.count > count {
             names.append(String(decoding: rest.prefix(count), as: UTF8.self))
             rest = rest.dropFirst(count + 1)

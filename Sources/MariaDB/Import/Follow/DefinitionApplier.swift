@@ -24,7 +24,8 @@ struct DefinitionApplier {
 
     func apply(_ statement: SourceStatement, at position: SourcePosition) throws(OperationFailure) {
         guard statement.treatment != .account else { return try applyToAccounts(statement) }
-        let (earlier, fingerprint) = (record.list(.pendingStatement), try fingerprint(of: statement))
+        let earlier = record.list(.pendingStatement)
+        let fingerprint = try fingerprint(of: statement)
         // One transaction can have several statements, which their headers tell apart.
         let key = "\(position) \(Digests.hex(Array(statement.event.prefix(EventHeader.byteCount))))"
         let isRepeated = earlier.first == key
@@ -81,7 +82,8 @@ struct DefinitionApplier {
     }
 
     private func fingerprint(of statement: SourceStatement) throws(OperationFailure) -> String {
-        let (target, text) = (record.connection, statement.text.lowercased().replacing("``", with: "`"))
+        let target = record.connection
+        let text = statement.text.lowercased().replacing("``", with: "`")
         let tables = try target.textRows(
             "SELECT TABLE_SCHEMA, TABLE_NAME FROM information_schema.TABLES WHERE \(Table.isImported("TABLE_SCHEMA")) AND TABLE_TYPE <> 'VIEW'"
         )

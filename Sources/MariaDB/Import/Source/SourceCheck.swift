@@ -174,7 +174,8 @@ struct SourceCheck {
         let lockedMiB = tables.filter { !$0.isTransactional }.reduce(0) { $0 + $1.bytes } >> 20 + 1
         let zone = variables[variables["time_zone"] == "SYSTEM" ? "system_time_zone" : "time_zone"]
         for table in tables {
-            let (name, toInnoDB) = (table.quotedName, "ALTER TABLE \(table.quotedName) ENGINE=InnoDB;")
+            let name = table.quotedName
+            let toInnoDB = "ALTER TABLE \(table.quotedName) ENGINE=InnoDB;"
             if Definition.convertedEngines.contains(table.engine) {
                 let wait =
                     "Writes to it wait while \(lockedMiB) MiB of such tables are read, at the start and at the cutover."

@@ -43,7 +43,9 @@ package struct TableKeys: Equatable, Sendable {
         let stringCount = chosen.count(where: isPrefixable)
         let bytesEach = min(Self.columnBytesMax, (Self.keyBytesMax - (chosen.count - stringCount) * Self.scalarBytesMax) / max(1, stringCount) - 4)
         let parts = chosen.compactMap { column -> String? in
-            let (name, characters, bytes) = (Quoting.identifier(column[0] ?? ""), Int(column[2] ?? "") ?? 0, Int(column[3] ?? "") ?? 0)
+            let name = Quoting.identifier(column[0] ?? "")
+            let characters = Int(column[2] ?? "") ?? 0
+            let bytes = Int(column[3] ?? "") ?? 0
             guard isPrefixable(column) else { return name }
             // TEXT reports its length in bytes as its length in characters.
             let bytesPerCharacter = column[1]?.hasSuffix("text") == true ? 4 : max(1, bytes / max(1, characters))

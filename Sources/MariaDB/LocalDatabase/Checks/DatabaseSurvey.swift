@@ -66,7 +66,8 @@ package struct DatabaseSurvey: Sendable {
     private init(_ results: [[[String?]]]) {
         func name(_ row: [String?]) -> String { Quoting.identifier(row[0] ?? "") + "." + Quoting.identifier(row[1] ?? "") }
         func table(_ row: [String?]) -> Table { Table(name: name(row), engine: row[2] ?? "") }
-        let (tables, keyed) = (results[1], Set(results[2].map(name)))
+        let tables = results[1]
+        let keyed = Set(results[2].map(name))
         variables = results[0].map { ($0[0] ?? "", $0[1] ?? "") }
         keylessTables = tables.filter { !keyed.contains(name($0)) }.map(table)
         nonTransactionalTables = tables.filter { $0[3] != "YES" }.map(table)

@@ -67,7 +67,8 @@ package struct EventStatuses {
         let dropped = Set(recorded.keys).subtracting(events.map(\.name)).map { "DELETE FROM ddbnode.events WHERE \(Self.condition($0))" }
         let changed = events.compactMap { event -> String? in
             guard let isEnabled = event.isEnabled, isEnabled != recorded[event.name] else { return nil }
-            let (database, name) = (Quoting.stringLiteral(event.name.database), Quoting.stringLiteral(event.name.event))
+            let database = Quoting.stringLiteral(event.name.database)
+            let name = Quoting.stringLiteral(event.name.event)
             return "REPLACE INTO ddbnode.events VALUES (\(database), \(name), \(isEnabled))"
         }
         guard !dropped.isEmpty || !changed.isEmpty else { return [] }
@@ -81,7 +82,8 @@ package struct EventStatuses {
     /// A definer is stored as `user@host`, or as `role@`.
     private static func account(_ definer: String) -> String {
         guard let at = definer.lastIndex(of: "@") else { return Quoting.identifier(definer) }
-        let (user, host) = (String(definer[..<at]), String(definer[at...].dropFirst()))
+        let user = String(definer[..<at])
+        let host = String(definer[at...].dropFirst())
         return Quoting.identifier(user) + (host.isEmpty ? "" : "@" + Quoting.identifier(host))
     }
 }

@@ -34,11 +34,13 @@ package struct StoredSettings: Equatable {
 
     /// Returns the statements that store the assignments, with the values that the server has now.
     func storingSQL(_ assignments: [GlobalAssignment], current: GlobalVariables) -> [String] {
-        var (statements, sequence): ([String], UInt64) = ([], all.last?.sequence ?? 0)
+        var statements: [String] = []
+        var sequence: UInt64 = all.last?.sequence ?? 0
         for assignment in assignments where GlobalAssignment.isClusterWide(assignment.name) {
             guard let variable = current[assignment.name] else { continue }
             sequence += 1
-            let (name, value) = (Quoting.stringLiteral(assignment.name), variable.value.map { Quoting.stringLiteral($0) } ?? "NULL")
+            let name = Quoting.stringLiteral(assignment.name)
+            let value = variable.value.map { Quoting.stringLiteral($0) } ?? "NULL"
             statements.append(
                 assignment.isDefault
                     ? "DELETE FROM ddbnode.settings WHERE name = \(name)" : "REPLACE INTO ddbnode.settings VALUES (\(name), \(value), \(sequence))")

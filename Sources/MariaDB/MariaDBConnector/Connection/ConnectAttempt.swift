@@ -147,7 +147,8 @@ package final class ConnectAttempt {
     private func finish(_ result: Result<MariaDBConnection, DatabaseError>) {
         loop.cancel(timer)
         login = nil
-        let (done, connection) = (self.done, self.connection)
+        let done = self.done
+        let connection = self.connection
         self.done = nil
         self.connection = nil
         if case .failure = result { connection?.close() }

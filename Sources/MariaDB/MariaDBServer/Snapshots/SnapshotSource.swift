@@ -75,7 +75,11 @@ package final class SnapshotSource: Sendable {
 
     /// Starts the snapshot. Call it once.
     package func start() {
-        let (options, digest, stop, asked, onEvent) = (options, digest, stopRequest, pieceRequests, onEvent)
+        let options = options
+        let digest = digest
+        let stop = stopRequest
+        let asked = pieceRequests
+        let onEvent = onEvent
         SystemThread.run(failed: { onEvent(.failed($0)) }) { () throws(MariaDBServerError) in
             try SnapshotCopy(options: options, digest: digest, stopRequest: stop, pieceRequests: asked, report: onEvent).run()
         }

@@ -123,7 +123,8 @@ import SystemIO
         } catch {
             return finish(.failure(ReplyError(.notReady, "the list of members could not be stored (\(error)), so nothing was changed")))
         }
-        let (list, lost) = (away.map { "\($0)" }.joined(separator: ","), isSafe ? "nothing" : "what was acknowledged beyond it, if anything")
+        let list = away.map { "\($0)" }.joined(separator: ",")
+        let lost = isSafe ? "nothing" : "what was acknowledged beyond it, if anything"
         context.log.logAndAudit("made master by an operator without the others", ["without": list, "keeps": logEndText, "lost": lost], as: .warning)
         absentVoters = AdminResult.AbsentVoters(away, logEnd: logEnd, mayHaveLostWrites: !isSafe)
         elections.leadByForce()

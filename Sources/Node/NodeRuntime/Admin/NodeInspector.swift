@@ -17,7 +17,8 @@ import SystemIO
     let context: NodeContext
 
     func run(_ done: @escaping @LoopActor @Sendable (Inspection) -> Void) {
-        let (directory, known) = (context.directory.path, nodeFacts)
+        let directory = context.directory.path
+        let known = nodeFacts
         context.loop.run(on: Self.diskQueue) {
             var facts = known
             facts[.memoryBytes] = MachineResources().memoryBytes
@@ -30,7 +31,8 @@ import SystemIO
     }
 
     private var nodeFacts: Inspection {
-        var (facts, settings) = (Inspection(), context.settings)
+        var facts = Inspection()
+        var settings = context.settings
         settings.database.options = settings.database.options.map {
             DatabaseOption(name: $0.name, value: Inspection.redacted($0.value, ofVariable: $0.name))
         }
@@ -84,7 +86,8 @@ import SystemIO
         guard descriptor >= 0 else { throw SystemError("open \(path)") }
         defer { close(descriptor) }
         unlink(path)
-        var (times, start): ([Int], ContinuousClock.Instant) = ([], .now)
+        var times: [Int] = []
+        let start: ContinuousClock.Instant = .now
         while times.count < 21, start.duration(to: .now) < .seconds(2) {
             let before = ContinuousClock.now
             try FileIO.write([UInt8](repeating: 0, count: 4096), to: descriptor)

@@ -122,7 +122,9 @@ import StatementGate
     }
 
     private func checkIfDue() {
-        let (position, duty, nowMs) = (context.appliedPosition.value, delegate.settingsDuty, EventLoop.nowMs())
+        let position = context.appliedPosition.value
+        let duty = delegate.settingsDuty
+        let nowMs = EventLoop.nowMs()
         guard tasks.isEmpty, duty != .none else { return }
         if let lastCheck, lastCheck.position == position, lastCheck.duty == duty, nowMs - lastCheck.atMs < Self.idleCheckIntervalMs { return }
         lastCheck = (position, duty, nowMs)

@@ -121,7 +121,9 @@ import Slave
     }
 
     private func reportAndRevertChanges(_ found: LocalDatabase.Inspection, _ accounts: Result<Bool, DatabaseError>) {
-        let (accountsDiffer, earlierError, earlier) = ((try? accounts.get()) ?? false, accountsError.take(), detectedChanges)
+        let accountsDiffer = (try? accounts.get()) ?? false
+        let earlierError = accountsError.take()
+        let earlier = detectedChanges
         // A database that is down is reported elsewhere.
         if case .failure(let error) = accounts, !error.lostConnection {
             accountsError = error.messageText

@@ -44,7 +44,8 @@ import Telemetry
     /// Returns the address of the master's MySQL port, or nil while it is not known. It asks the master in the background.
     func mysqlAddress(ofMaster master: NodeAddress?) -> NodeAddress? {
         guard let master, let member = otherDataNodes.first(where: { address($0) == master }) else { return nil }
-        let (known, nowMs) = (masterPort?.master == master ? masterPort : nil, EventLoop.nowMs())
+        let known = masterPort?.master == master ? masterPort : nil
+        let nowMs = EventLoop.nowMs()
         if let known, known.mysql != nil || nowMs - known.askedAtMs < Self.addressRefreshMs { return known.mysql }
         masterPort = (master, nowMs, nil)
         ask(member, .monitoring(.report)) { [self] rows in

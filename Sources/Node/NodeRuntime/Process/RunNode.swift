@@ -337,7 +337,8 @@ package func runNode(
         }
         do throws(ClientCertificates.Problem) { try node.context.loadCertificates(new.tls) } catch { throw reportReloadFailure(error.description) }
         let difference = NodeSettings.changedKeys(from: node.context.settings, to: new)
-        let (changed, fixed) = (AdminResult.commaSeparated(difference.changed), AdminResult.commaSeparated(difference.fixed))
+        let changed = AdminResult.commaSeparated(difference.changed)
+        let fixed = AdminResult.commaSeparated(difference.fixed)
         NodeLog.setLevel(new.log.level.loggerLevel)
         AuditLog.shared.setSizeLimit(bytesMax: new.log.auditBytesMax)
         node.reload(new)

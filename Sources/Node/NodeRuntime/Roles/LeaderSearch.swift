@@ -34,7 +34,8 @@ import Slave
             lastAnswers = nil
             return
         }
-        let (since, others) = (disconnectedSinceMs ?? EventLoop.nowMs(), members.otherMembers)
+        let since = disconnectedSinceMs ?? EventLoop.nowMs()
+        let others = members.otherMembers
         disconnectedSinceMs = since
         guard EventLoop.nowMs() - since >= Self.searchDelayMs, !others.isEmpty else { return }
         var answers: [NodeID: PeerStatus?] = [:]

@@ -93,9 +93,11 @@ import Telemetry
     }
 
     private func findLaterEpoch(_ done: @escaping @LoopActor (Bool) -> Void) {
-        let (others, before) = (members.otherMembers, elections.epoch)
+        let others = members.otherMembers
+        let before = elections.epoch
         guard !others.isEmpty else { return done(false) }
-        var (left, isExcluded) = (others.count, false)
+        var left = others.count
+        var isExcluded = false
         for other in others {
             // A node on the other side of a split is not asked. If it is a forced master, its answer still keeps this node from leading.
             let send = context.splitSide.excludes(other.id) ? elections.sendRequest : elections.sendRequestToAnySide
@@ -221,7 +223,8 @@ extension RoleController: ElectionDelegate {
             retainFormerRole(slave)
             follow(slave.replica)
         case .master(let master):
-            let (untouched, touched) = (master.replicaStillSlave, master.replicaBeingPromoted)
+            let untouched = master.replicaStillSlave
+            let touched = master.replicaBeingPromoted
             master.stop()
             touched?.close()
             retainFormerRole(master)

@@ -71,7 +71,8 @@ import SystemIO
     }
 
     private func earlierReleaseVerdict(_ status: PeerStatus, _ claim: SplitClaim, _ split: Split) -> SplitVerdict {
-        let (nowMs, timeoutMs): (Int, Int) = (EventLoop.nowMs(), elections.electionTimeoutMs)
+        let nowMs: Int = EventLoop.nowMs()
+        let timeoutMs: Int = elections.electionTimeoutMs
         if status.isLeader { rivalTenures[status.id, default: Tenure(electionTimeoutMs: timeoutMs)].served(in: status.epoch, nowMs: nowMs) }
         let ledMs: Int = rivalTenures[status.id]?.servedMs(nowMs: nowMs) ?? 0
         // Without automatic failover, that master would not be elected again after this node's epoch has deposed it.

@@ -407,7 +407,8 @@ package struct ForwardingMachine {
     ///
     /// - Parameter canCopySettings: whether the local connection can be replaced by one with new settings.
     mutating func statementEnded(_ statement: Statement, succeeded: Bool, canCopySettings: Bool) -> MasterSessionReport.Details? {
-        let (kind, details) = (statement.classification, reportedDetails.take())
+        let kind = statement.classification
+        let details = reportedDetails.take()
         if let details {
             recordMastersSettings(details.settings)
             if details.hasUncopiedVariables || !details.settings.isEmpty && !canCopySettings { session.hasMasterOnlySettings = true }

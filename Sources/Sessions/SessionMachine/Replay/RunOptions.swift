@@ -21,7 +21,8 @@ package struct PinnedValues: Equatable, Sendable {
 
     /// The statements to run before and after the client's statement. Nil if no value is pinned.
     package var statements: (pin: String, unpin: String)? {
-        var (pins, defaults): ([String], [String]) = ([], [])
+        var pins: [String] = []
+        var defaults: [String] = []
         if unixTimeMicroseconds != 0 {
             let fraction = String(unixTimeMicroseconds % 1_000_000 + 1_000_000).dropFirst()
             // The server converts the value to a double and truncates it. The extra digit keeps it from losing a microsecond.

@@ -467,7 +467,8 @@ package struct SessionState {
     mutating func makeForwardedExecution(
         _ statement: Statement, id: TransactionID?, options: RunOptions, consistency: ReadConsistency, _ context: SessionContext
     ) -> Execution {
-        let (kind, isPreparation) = (statement.classification, statement.form.isPreparation)
+        let kind = statement.classification
+        let isPreparation = statement.form.isPreparation
         var execution = Execution(statement: statement, location: .master, consistency: consistency)
         execution.options = options
         // A write needs no wait of its own, because the row locks of an unfinished commit delay it.

@@ -73,9 +73,9 @@ extension ClientRequest {
                 guard let kind = StatementValues.Kind(rawValue: try reader.integer(UInt8.self)) else { return nil }
                 let cursor = try reader.integer(UInt32.self)
                 let hasDatabase = try reader.integer(UInt8.self) != 0
-                let (database, sql, payload) = (
-                    [UInt8](try reader.lengthEncodedString()), [UInt8](try reader.lengthEncodedString()), [UInt8](try reader.lengthEncodedString())
-                )
+                let database = [UInt8](try reader.lengthEncodedString())
+                let sql = [UInt8](try reader.lengthEncodedString())
+                let payload = [UInt8](try reader.lengthEncodedString())
                 var long: [StatementValues.LongData] = []
                 while !reader.unreadBytes.isEmpty {
                     long.append(
@@ -105,7 +105,8 @@ extension ClientRequest {
             case .fieldList: return .statement([UInt8](reader.unreadBytes), .fieldList)
             case .closeCursor: return .closeCursor(try reader.integer(UInt32.self))
             case .begin:
-                let (flags, isDriver) = (try reader.integer(UInt8.self), try reader.integer(UInt8.self) != 0)
+                let flags = try reader.integer(UInt8.self)
+                let isDriver = try reader.integer(UInt8.self) != 0
                 let collation = String(decoding: reader.unreadBytes, as: UTF8.self)
                 var options = LoginOptions(
                     countsFoundRows: flags & 1 != 0, sendsFiles: flags & 2 != 0, collation: collation.isEmpty ? nil : collation)

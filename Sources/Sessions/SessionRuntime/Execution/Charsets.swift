@@ -24,7 +24,8 @@ struct LexicalModeCache {
     private var mode = LexicalMode.standard
 
     mutating func mode(of connection: MariaDBConnection, default defaultMode: LexicalMode) -> LexicalMode {
-        let (sqlMode, charset) = (connection.session.sqlMode, connection.session.variables[Charsets.clientVariableName])
+        let sqlMode = connection.session.sqlMode
+        let charset = connection.session.variables[Charsets.clientVariableName]
         // The server reports only the variables that the session has changed.
         guard sqlMode != nil || charset != nil else { return defaultMode }
         if sqlMode != self.sqlMode || charset != self.charset {

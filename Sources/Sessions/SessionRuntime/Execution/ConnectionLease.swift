@@ -86,7 +86,8 @@ final class ConnectionLease {
     }
 
     func noQuorumError(_ position: Position, hadState: Bool = false) -> ReplyError {
-        let (timeoutMs, state) = (environment.settings.replication.ackTimeoutMs, "; the session's settings and state are gone, and it was reset")
+        let timeoutMs = environment.settings.replication.ackTimeoutMs
+        let state = "; the session's settings and state are gone, and it was reset"
         let message = "not on enough nodes after \(timeoutMs) ms, so whether this write stays is not known yet: .wait \(position) tells when it does"
         return ReplyError(.noQuorum, message + (hadState ? state : ""))
     }

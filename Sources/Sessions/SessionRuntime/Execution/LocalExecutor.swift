@@ -131,7 +131,9 @@ final class LocalExecutor: StatementExecutor {
 
     func prepareConnectionAndRun(_ lease: ConnectionLease, for statement: LocalStatement) {
         if let settings = scope.localState.settingsToReplay { return replaySettingsAndRun(settings, lease, statement) }
-        let (leased, facts, isPinned) = (lease.connection, statement.classification.sessionFacts, connection.pinnedConnection != nil)
+        let leased = lease.connection
+        let facts = statement.classification.sessionFacts
+        let isPinned = connection.pinnedConnection != nil
         let wasOthers = !isPinned && leased.residue.lastSessionID != scope.identity.clientNumber
         let hasMoved: Bool = scope.localState.hasRunStatement && !isPinned && (wasOthers || leased.connectionID != connection.lastPooledConnectionID)
         if facts.contains(.readsDiagnostics) {

@@ -10,9 +10,9 @@ enum RowCountRestorer {
 
     /// Returns false if the statement certainly reads the count, and it cannot be restored.
     static func restore(_ count: Int64, before local: LocalStatement, on connection: MariaDBConnection, mode: LexicalMode) -> Bool {
-        let (statement, kind, hidden): (Statement, Classification, EarlierCounts) = (
-            local.statement, local.classification, local.countsReadByRoutines ?? []
-        )
+        let statement: Statement = local.statement
+        let kind: Classification = local.classification
+        let hidden: EarlierCounts = local.countsReadByRoutines ?? []
         let readsDiagnostics = kind.sessionFacts.contains(.readsDiagnostics)
         guard hidden.contains(.rowCount) || kind.sessionFacts.contains(.callsRoutine) || readsDiagnostics && !statement.readsOnlyWarnings else {
             return true

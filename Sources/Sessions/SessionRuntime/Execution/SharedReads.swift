@@ -32,7 +32,8 @@ final class SharedReads {
             !scope.mustQueryReadPosition, isFastPlainRead(first.classification),
             scope.state.isDriverClient ? isPlainSelect(first.statement) : first.statement.form.isText
         else { return false }
-        let (login, database) = (login(), scope.localState.database)
+        let login = login()
+        let database = scope.localState.database
         guard environment.sharedReadLanes.isLaneAvailable(account: login, database: database) else { return false }
         var batch = [first]
         while batch.count < Self.readsPerBatchMax, let next = takeNextRead(isFastPlainRead) { batch.append(next) }

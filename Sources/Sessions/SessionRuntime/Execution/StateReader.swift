@@ -37,7 +37,8 @@ struct StateReader {
     }
 
     func read(after local: LocalStatement, succeeded: Bool, readsInsertID: Bool, hiddenNames: [String], done: @escaping () -> Void) {
-        let (statement, kind) = (local.statement, local.classification)
+        let statement = local.statement
+        let kind = local.classification
         // A single SET that fails assigns nothing, but the earlier statements of a longer text have had their effect.
         let hasAssigned = kind.changesSettings && (succeeded || kind.statementCount > 1 || kind.isWrite || kind.mayRunProgram)
         var assignments: VariableAssignments = hasAssigned ? kind.assignments : VariableAssignments()
@@ -136,7 +137,8 @@ struct StateReader {
     }
 
     private func settings(_ names: [String], _ found: SmallResult) -> [SessionSetting] {
-        var (settings, assignments): ([SessionSetting], [(name: String, literal: String)]) = ([], [])
+        var settings: [SessionSetting] = []
+        var assignments: [(name: String, literal: String)] = []
         for (index, name) in names.enumerated() {
             let column = Self.counts.count + 2 * index
             let value = found.rows[0][column + 1]

@@ -142,7 +142,8 @@ struct StatementRunner {
         lease.query(query) { result in
             let hex: String?
             do throws(DatabaseError) { hex = try result.get().firstField } catch { return refuse(statement, error.replyBeforeStatement) }
-            var (sql, resolved) = (original.sql, statement)
+            var sql = original.sql
+            var resolved = statement
             sql.replaceSubrange(text.expressionRange, with: Array(" \(hex.map { "_binary x'\($0)'" } ?? "NULL") ".utf8))
             // The server has its own error for an empty text.
             guard hex?.isEmpty == false else {
@@ -170,7 +171,8 @@ struct StatementRunner {
     // MARK: Execution
 
     private func execute(_ statement: LocalStatement, _ lease: ConnectionLease) {
-        let (connection, facts) = (lease.connection, statement.classification.sessionFacts)
+        let connection = lease.connection
+        let facts = statement.classification.sessionFacts
         let ids = TransactionIDRecorder(scope: scope, connections: connections, lease: lease)
         if ids.needsPreparation(before: statement) { return ids.prepare(statement) { execute($0, lease) } }
         if facts.contains(.readsLastGTID), connection.session.lastGTID != scope.localState.lastGTID {
@@ -286,7 +288,8 @@ struct StatementRunner {
     }
 
     private func readState(_ statement: LocalStatement, _ end: ReplyStream.End, _ stream: ReplyStream, _ lease: ConnectionLease) {
-        let (connection, succeeded) = (lease.connection, (try? end.get()) != nil)
+        let connection = lease.connection
+        let succeeded = (try? end.get()) != nil
         let readsInsertID = StateReader.mayHaveChangedInsertID(
             statement.statement, reported: succeeded ? stream.insertID : nil, from: scope.localState.lastInsertID)
         let reader: StateReader = StateReader(scope: scope, lease: lease)
@@ -373,7 +376,8 @@ struct StatementRunner {
     }
 
     private func handleSuccess(_ statement: LocalStatement, _ result: ResultEnd, _ stream: ReplyStream, _ lease: ConnectionLease) {
-        let (connection, facts) = (lease.connection, statement.classification.sessionFacts)
+        let connection = lease.connection
+        let facts = statement.classification.sessionFacts
         stream.sendFinalEnd(result)
         // Writing the reply may have detected a disconnected client, which ends the lease.
         guard lease.isActive else { return }
@@ -397,7 +401,8 @@ struct StatementRunner {
         if error.lostConnection { return connectionLost(statement, error, stream, lease) }
         stream.sendError(explained(error, statement))
         guard lease.isActive else { return }
-        let (pins, database) = (scope.localPins, scope.localState.database)
+        let pins = scope.localPins
+        let database = scope.localState.database
         lease.connection.residue.hasDiagnostics = true
         if statement.statement.form.isPreparation {
             // Repeating an earlier read would hide this error.
@@ -485,9 +490,12 @@ struct StatementRunner {
 
     /// Removes the pins whose state the statement has ended, or has turned out not to create.
     private func releasePins(after statement: LocalStatement, _ stream: ReplyStream, _ lease: ConnectionLease, succeeded: Bool) {
-        let (pins, connection) = (scope.localPins, lease.connection)
+        let pins = scope.localPins
+        let connection = lease.connection
         guard !pins.isDisjoint(with: [.advisoryLocks, .temporaryTables, .assignedVariables, .nextTransaction]) else { return }
-        let (sql, kind, mode) = (statement.statement.sql, statement.classification, connections.lexicalMode)
+        let sql = statement.statement.sql
+        let kind = statement.classification
+        let mode = connections.lexicalMode
         if kind.sessionFacts.contains(.advisoryLock) {
             scope.localState.record(NamedLockUse(sql, kind, mode: mode), returnedOne: succeeded ? stream.returnedOne : nil)
         }

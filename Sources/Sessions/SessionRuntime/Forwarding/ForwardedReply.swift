@@ -76,7 +76,8 @@ extension PayloadChunk {
     private enum Flag { static let first: UInt8 = 1, last: UInt8 = 2, beginsPacket: UInt8 = 4 }
 
     fileprivate init(_ reader: inout PayloadReader) throws(TruncatedPayloadError) {
-        let (flags, packetBytes) = (try reader.integer(UInt8.self), try reader.integer(UInt32.self))
+        let flags = try reader.integer(UInt8.self)
+        let packetBytes = try reader.integer(UInt32.self)
         self.init(
             bytes: reader.unreadBytes, packetBytes: flags & Flag.beginsPacket != 0 ? Int(packetBytes) : nil, isFirst: flags & Flag.first != 0,
             isLast: flags & Flag.last != 0)
@@ -140,7 +141,9 @@ extension ResultEnd {
 extension ReplyError {
     /// Returns nil for an error code that this node does not know.
     fileprivate init?(_ reader: inout PayloadReader) throws(TruncatedPayloadError) {
-        let (number, word, state) = (try reader.integer(UInt16.self), try reader.lengthEncodedText(), try reader.lengthEncodedText())
+        let number = try reader.integer(UInt16.self)
+        let word = try reader.lengthEncodedText()
+        let state = try reader.lengthEncodedText()
         let message = try reader.lengthEncodedString()
         if word.isEmpty {
             self.init(number: number, state: state, message: [UInt8](message))
@@ -151,7 +154,9 @@ extension ReplyError {
     }
 
     var forwardingBytes: [UInt8] {
-        var (bytes, number, word): ([UInt8], UInt16, String) = ([], 0, "")
+        var bytes: [UInt8] = []
+        var number: UInt16 = 0
+        var word: String = ""
         switch code {
         case .database(let told): number = told
         case .node(let told): word = told.rawValue
@@ -168,7 +173,8 @@ extension ReplyField {
     private enum Kind { static let word: UInt8 = 0, text: UInt8 = 1, number: UInt8 = 2 }
 
     fileprivate init(_ reader: inout PayloadReader) throws(TruncatedPayloadError) {
-        let (kind, name) = (try reader.integer(UInt8.self), try reader.lengthEncodedText())
+        let kind = try reader.integer(UInt8.self)
+        let name = try reader.lengthEncodedText()
         switch kind {
         case Kind.word: self = .bareKey(name)
         case Kind.text: self = .text(name, try reader.lengthEncodedText())

@@ -57,7 +57,9 @@ import Telemetry
         operatorLoop = ClientLoop(LoopActor.executor)
         // This is safe because `operatorLoop` runs on the current loop and thread.
         nonisolated(unsafe) let own = context.loop
-        let (common, told, log) = (sharedState, publishedFacts, context.log)
+        let common = sharedState
+        let told = publishedFacts
+        let log = context.log
         let services = NodeServices(delegate: delegate, logins: loginQueue, admin: admin)
         operatorLoop.assumeIsolated { $0.startService(own, common, services, told, log: log) }
         func begin(_ executor: LoopExecutor, _ loop: EventLoop) -> ClientLoop {

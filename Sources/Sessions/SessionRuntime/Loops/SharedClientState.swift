@@ -71,7 +71,8 @@ package final class SharedClientState: Sendable {
 
     /// The pool as operators see it. A retained connection counts as idle, because any session that lacks one can have it.
     package var poolUsage: (inUse: Int, idle: Int, waiting: Int) {
-        let (inUse, retained) = (poolBudget.inUseCount, retainedConnectionCount.load(ordering: .relaxed))
+        let inUse = poolBudget.inUseCount
+        let retained = retainedConnectionCount.load(ordering: .relaxed)
         return (max(0, inUse - retained), poolBudget.idleCount + min(inUse, retained), poolBudget.waiterCount)
     }
 

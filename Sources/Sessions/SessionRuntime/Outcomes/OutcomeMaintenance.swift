@@ -129,7 +129,8 @@ import NodeLogging
         guard let time = outcomes.uptimeClock else { return }
         isQueryRunning = true
         let keepMs = UInt64(context.settings.outcomes.retentionMs)
-        let (now, horizon) = (time.uptimeMs(nowMs: EventLoop.nowMs()), time.expiryCutoffMs(keepMs: keepMs, nowMs: EventLoop.nowMs()))
+        let now = time.uptimeMs(nowMs: EventLoop.nowMs())
+        let horizon = time.expiryCutoffMs(keepMs: keepMs, nowMs: EventLoop.nowMs())
         // A former master's last rows, whose GTIDs it never stored, may be ahead of the clock by up to the retention time.
         query(OutcomeTable.deleteExpiredSQL(before: horizon, after: now &+ keepMs &+ Self.dayMs, nowMs: now, rowsMax: Self.rowsPerStatementMax)) {
             [self] result in

@@ -52,7 +52,8 @@ struct FailoverChecks {
 
     /// The first run's reply was lost, and with it the server's report on its writes. A second run is safe only if none of them can have lasted.
     private func checkRepetition(_ local: LocalStatement, _ done: @escaping (ReplyError?) -> Void) {
-        let (statement, kind) = (local.statement, local.classification)
+        let statement = local.statement
+        let kind = local.classification
         guard local.options.isRepetition, environment.role == .master, kind.transactionVerb == nil else { return done(nil) }
         let refusal = ReplyError.notRepeated("its first run may have made a change that lasts")
         // The system tables are not transactional.
@@ -72,7 +73,8 @@ struct FailoverChecks {
             return done(false)
         }
         let literal: ([UInt8]) -> String = { "CONVERT(\(SQLText.hexLiteral($0, in: lease.connection.charset)) USING utf8mb3)" }
-        let (schema, table) = (literal(database), literal(insert.table))
+        let schema = literal(database)
+        let table = literal(insert.table)
         let sql = """
             SET STATEMENT max_statement_time=2 FOR SELECT EXISTS (SELECT 1 FROM information_schema.TABLES \
             WHERE TABLE_SCHEMA = \(schema) AND TABLE_NAME = \(table) AND TABLE_TYPE IN ('BASE TABLE', 'SYSTEM VERSIONED')) \

@@ -23,7 +23,8 @@ package struct ColumnHazards {
 
     /// Returns the reason why the changes would give the table a hazard that it does not have yet.
     package static func added(by changes: [ColumnChange], to existing: [TableColumn]) -> NondeterminismReason? {
-        var (columns, known) = (existing, Set(ColumnHazards(existing).reasons.map(\.column)))
+        var columns = existing
+        var known = Set(ColumnHazards(existing).reasons.map(\.column))
         for change in changes {
             switch change {
             case .define(var column, let replaced):

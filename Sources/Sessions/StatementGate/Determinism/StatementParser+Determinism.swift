@@ -121,7 +121,8 @@ extension StatementParser {
         if let reason = ColumnHazards(columns).reasons.first?.reason { return record(reason) }
         if let query {
             // Any column that the query supplies may be a TIMESTAMP.
-            let (known, hasStar) = (Set(columns.map(\.name)), query.contains { tokens.isCharacter($0, "*") })
+            let known = Set(columns.map(\.name))
+            let hasStar = query.contains { tokens.isCharacter($0, "*") }
             let candidates = Set((hasStar ? tokens.indices : query).map { tokens.name($0).lowercased() })
             columns += candidates.subtracting(known).subtracting(Self.expressionWords).map { TableColumn(timestampNamed: $0) }
         }

@@ -15,7 +15,8 @@ package struct DigestText {
     /// - Parameter readBytesMax: the length of the prefix that is read from a longer statement.
     package static func of(_ sql: [UInt8], mode: LexicalMode, classes: StatementClasses, readBytesMax: Int = readBytesMax) -> String {
         sql.prefix(readBytesMax).withUnsafeBytes { bytes in
-            var (lexer, digest) = (Lexer(bytes, mode: mode, assumedVersion: nil), DigestText())
+            var lexer = Lexer(bytes, mode: mode, assumedVersion: nil)
+            var digest = DigestText()
             var left = classes.contains(.accounts) || classes.contains(.breaksReplication) ? 2 : Int.max
             while digest.digestBytes.count < bytesMax, left > 0, let token = try? lexer.next(), lexer.position < readBytesMax {
                 if token.kind == .end {

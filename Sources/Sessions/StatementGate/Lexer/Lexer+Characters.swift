@@ -64,9 +64,12 @@ extension UnsafeRawBufferPointer {
     /// Scans eight bytes at a time. Source: https://graphics.stanford.edu/~seander/bithacks.html#ZeroInWord
     @inline(__always)
     func offset(from start: Int, of one: UInt8, _ two: UInt8, _ three: UInt8, foreign: Bool = false) -> Int {
-        let (ones, tops) = (UInt64(0x0101_0101_0101_0101), UInt64(0x8080_8080_8080_8080))
+        let ones = UInt64(0x0101_0101_0101_0101)
+        let tops = UInt64(0x8080_8080_8080_8080)
         func holdsZero(_ word: UInt64) -> UInt64 { (word &- ones) & ~word & tops }
-        let (first, second, third) = (ones &* UInt64(one), ones &* UInt64(two), ones &* UInt64(three))
+        let first = ones &* UInt64(one)
+        let second = ones &* UInt64(two)
+        let third = ones &* UInt64(three)
         let alien = foreign ? tops : 0
         var offset = start
         while offset &+ 8 <= count {

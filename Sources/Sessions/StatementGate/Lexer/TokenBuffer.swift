@@ -59,7 +59,8 @@ struct TokenBuffer: Sendable {
     /// Removes the definitions, which evaluate nothing when they run. CREATE TABLE … SELECT stays. The end of a stored program is not known, so
     /// the rest of the text goes with it.
     mutating func removeDefinitions() {
-        var (kept, start): ([BufferedToken], Int) = ([], 0)
+        var kept: [BufferedToken] = []
+        var start: Int = 0
         while start < elements.count {
             let end: Int = (elements[start...].firstIndex { $0.isCharacter(";") } ?? elements.count - 1) + 1
             let words: [String] = elements[start..<end].map(\.word)

@@ -14,9 +14,10 @@ extension StatementParser {
 
     /// Runs `read` with `isInBody` set. The statements of a compound statement or stored program may execute in any order or not at all.
     mutating func withBodyContext(_ read: (inout StatementParser) throws(ClassificationError.Reason) -> Void) throws(ClassificationError.Reason) {
-        let (wasInBody, textsBefore, modeBefore, givenBefore) = (
-            isInBody, dynamicLiteralsSeen, result.sessionFacts.contains(.setsSQLMode), explicitSQLMode
-        )
+        let wasInBody = isInBody
+        let textsBefore = dynamicLiteralsSeen
+        let modeBefore = result.sessionFacts.contains(.setsSQLMode)
+        let givenBefore = explicitSQLMode
         isInBody = true
         dynamicLiteralsSeen = (false, false)
         try read(&self)

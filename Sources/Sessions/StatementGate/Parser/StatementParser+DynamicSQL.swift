@@ -116,7 +116,9 @@ extension StatementParser {
 
     /// Returns the offset just past the expression's last token.
     private func endOfExpression() throws(ClassificationError.Reason) -> Int {
-        var (ahead, end, open) = (lexer, token.range.upperBound, 0)
+        var ahead = lexer
+        var end = token.range.upperBound
+        var open = 0
         var next = token
         while next.kind != .end, open > 0 || !next.isEndOrUsing {
             if next.isPunctuation("(") { open += 1 }

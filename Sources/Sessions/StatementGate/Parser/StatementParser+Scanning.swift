@@ -76,7 +76,8 @@ extension StatementParser {
     }
 
     private mutating func scanKeyword(_ keyword: Keyword) throws(ClassificationError.Reason) {
-        let (range, isMember) = (token.range, isAfterDot)
+        let range = token.range
+        let isMember = isAfterDot
         try advance()
         if token.isPunctuation("(") {
             recordBuiltInCall(keyword)
@@ -119,7 +120,8 @@ extension StatementParser {
 
     /// A quoted or qualified name can also call a function: `` `load_file`(…) ``, `mariadb_schema.load_file(…)`.
     private mutating func scanIdentifier() throws(ClassificationError.Reason) {
-        let (range, isMember) = (token.range, isAfterDot || token.kind == .quotedName)
+        let range = token.range
+        let isMember = isAfterDot || token.kind == .quotedName
         try advance()
         guard token.isPunctuation("(") || lexer.mode.isOracleMode else { return }
         if token.isPunctuation("(") { detectStoredFunctionCall(range, isMember: isMember) }

@@ -16,7 +16,8 @@ extension StatementParser {
     /// Parses SET STATEMENT variable = value, … FOR statement.
     private mutating func parseSetStatementFor() throws(ClassificationError.Reason) {
         try advance()
-        let (modeBefore, givenBefore) = (dynamicSQLMode, explicitSQLMode)
+        let modeBefore = dynamicSQLMode
+        let givenBefore = explicitSQLMode
         var scope = Scope.unspecified
         repeat { try parseAssignment(&scope, endingAt: .for) } while try accept(",")
         result.sessionFacts.formUnion(.setsForStatement)

@@ -51,7 +51,9 @@ extension StatementParser {
     private mutating func parseStart() throws(ClassificationError.Reason) {
         try advance()
         guard try accept(.transaction) else { return try parseReplicationControl() }
-        var (readOnly, hasSnapshot, hasAccessMode) = (false, false, false)
+        var readOnly = false
+        var hasSnapshot = false
+        var hasAccessMode = false
         if !isAtStatementEnd {
             repeat {
                 if try accept(.with) {

@@ -46,7 +46,9 @@ package struct TrackingSettings: Sendable, Equatable {
     private mutating func parseAndRewrite(_ text: UnsafeRawBufferPointer, _ mode: LexicalMode) throws(ClassificationError.Reason) -> Bool {
         var lexer = Lexer(text, mode: mode, assumedVersion: nil)
         guard try lexer.next().keyword == .set else { return false }
-        var (copied, depth, isValue) = (0, 0, false)
+        var copied = 0
+        var depth = 0
+        var isValue = false
         while true {
             let token = try lexer.next()
             if token.kind == .end { break }
@@ -74,7 +76,9 @@ package struct TrackingSettings: Sendable, Equatable {
 
     /// Consumes a value up to the next comma or the end. Also returns its text if it is a single word, string or number.
     private static func readValue(_ lexer: inout Lexer) throws(ClassificationError.Reason) -> (literal: String?, end: Int) {
-        var (depth, count, literal) = (0, 0, String?.none)
+        var depth = 0
+        var count = 0
+        var literal = String?.none
         while true {
             let end = lexer.position
             var ahead = lexer

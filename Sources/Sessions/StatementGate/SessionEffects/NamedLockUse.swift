@@ -26,7 +26,8 @@ package enum NamedLockUse: Equatable, Sendable {
         let end = tokens.indexAfterParentheses(2, in: tokens.indices)
         guard tokens.indices.count - end <= (tokens.word(end) == "as" ? 2 : 1) else { return nil }
         let isLiteral = end > 4 && tokens.elements[3].kind == .string && (tokens.isCharacter(4, ",") || tokens.isCharacter(4, ")"))
-        let (name, returnsResult) = (isLiteral ? tokens.elements[3].content : nil, tokens.word(0) == "select")
+        let name = isLiteral ? tokens.elements[3].content : nil
+        let returnsResult = tokens.word(0) == "select"
         switch (tokens.word(1), acquisitions) {
         case ("get_lock", 1): return .acquire(name: name, returnsResult: returnsResult)
         case ("release_lock", 0): return .release(name: name, returnsResult: returnsResult)

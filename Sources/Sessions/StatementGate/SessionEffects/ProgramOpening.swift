@@ -40,7 +40,10 @@ package struct ProgramOpening {
 
     init(_ tokens: TokenBuffer, for count: EarlierCounts, mode: LexicalMode) {
         let replacingWords: Set<String> = count == .foundRows ? Self.queryWords : count == .rowCount ? Self.statementWords : Self.tableWords
-        var (isOpen, isReplacing, isCursor, handlerEnd): (Bool, Bool, Bool, Int) = (true, false, false, 0)
+        var isOpen: Bool = true
+        var isReplacing: Bool = false
+        var isCursor: Bool = false
+        var handlerEnd: Int = 0
         for index in tokens.indices {
             let word: String = tokens.word(index)
             // A package's body has several routines. One of them may read the conditions of another, which calls it from a handler.

@@ -71,7 +71,8 @@ package struct SessionFunctions {
             if word.hasPrefix("row_") || word.hasPrefix("found_"), let count = counts[word] { return [Edit(call, "CAST(\(count) AS SIGNED)".utf8)] }
         }
         if tokens.isCall(index, of: "is_used_lock"), let lockHolders {
-            let (start, end) = (tokens.nameOffset(index), tokens.elements[tokens.indexAfterParentheses(index + 1, in: tokens.indices) - 1].endOffset)
+            let start = tokens.nameOffset(index)
+            let end = tokens.elements[tokens.indexAfterParentheses(index + 1, in: tokens.indices) - 1].endOffset
             let cases = lockHolders.sorted { $0.key < $1.key }.map { " WHEN \($0.key) THEN \($0.value)" }.joined()
             // The argument may be a parameter, so it must occur once. A holder that is no client's session is reported as 1.
             return [Edit(start..<start, "(CASE IFNULL(".utf8), Edit(end..<end, ",0) WHEN 0 THEN NULL\(cases) ELSE 1 END)".utf8)]
@@ -83,7 +84,8 @@ package struct SessionFunctions {
         }
         guard let processList, tokens.name(index) == "information_schema", tokens.isCharacter(index + 1, "."), tokens.name(index + 2) == "processlist"
         else { return [] }
-        let (start, table) = (tokens.nameOffset(index), tokens.elements[index + 2])
+        let start = tokens.nameOffset(index)
+        let table = tokens.elements[index + 2]
         // A column that is qualified by the table loses the database's name.
         if tokens.isCharacter(index + 3, ".") { return [Edit(start..<tokens.nameOffset(index + 2), [])] }
         let hasAlias = !tokens.name(index + 3).isEmpty && !Self.wordsAfterTable.contains(tokens.word(index + 3))
@@ -111,7 +113,8 @@ package struct SessionFunctions {
         let clauses = tokens.topLevelIndices(first..<tokens.indices.count)
         let end = clauses.first { selectListEnds.contains(tokens.word($0)) || tokens.isCharacter($0, ";") } ?? tokens.indices.count
         return tokens.splitAtCommas(in: first..<end).compactMap { item in
-            let (last, range) = (item.upperBound - 1, tokens.elements[item.lowerBound - 1].endOffset..<tokens.elements[item.upperBound - 1].endOffset)
+            let last = item.upperBound - 1
+            let range = tokens.elements[item.lowerBound - 1].endOffset..<tokens.elements[item.upperBound - 1].endOffset
             // Any other last token could be an alias already.
             let lacksAlias =
                 tokens.isCharacter(last, ")") || tokens.elements[last].kind == .number || ["null", "true", "false"].contains(tokens.word(last))

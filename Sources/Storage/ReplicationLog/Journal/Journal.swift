@@ -109,7 +109,9 @@ package import Replication
     /// Writes the batch synchronously if it needs only a short sync on a fast disk, which is cheaper than two thread switches.
     package func loopIterationEnded() {
         guard isWriting else { return }
-        let (commands, write, files) = (pendingCommands, takePendingBatch(), files)
+        let commands = pendingCommands
+        let write = takePendingBatch()
+        let files = files
         // Write synchronously only if no job is queued. A queued job would later overwrite this write's state with an older one.
         guard queuedJobCount == 0, Self.queue.sync(execute: { files.needsOnlyShortSync(commands) }) else {
             return runOnJournalQueue(write) { [self] in writeFinished($0) }
@@ -126,7 +128,10 @@ package import Replication
     }
 
     private func takePendingBatch() -> @Sendable (JournalFiles) -> WriteResult {
-        let (commands, bytes, failures, isAwaited) = (pendingCommands, pendingBytes, failureCount, syncsEveryBatch)
+        let commands = pendingCommands
+        let bytes = pendingBytes
+        let failures = failureCount
+        let isAwaited = syncsEveryBatch
         pendingCommands = []
         return { files in
             let start = EventLoop.nowNanoseconds()

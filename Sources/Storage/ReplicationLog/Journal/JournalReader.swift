@@ -242,7 +242,8 @@ package final class JournalReader: @unchecked Sendable {
     }
 
     private func fillBuffer(_ count: Int, mayWait: Bool) throws(JournalReadProblem) {
-        let (descriptor, offset) = (descriptor, offset)
+        let descriptor = descriptor
+        let offset = offset
         do throws(SystemError) {
             buffer = try FileIO.readFully(count) { to, most, done in
                 mayWait ? pread(descriptor, to, most, off_t(offset + done)) : ddb_read_cached(descriptor, to, most, off_t(offset + done))

@@ -190,13 +190,15 @@ package struct JournalRecovery {
 
     private func copy(_ scanned: ScannedSegment, to folder: String) throws(JournalProblem) {
         let new = folder + scanned.path[(scanned.path.lastIndex(of: "/") ?? scanned.path.startIndex)...]
-        let (from, to) = (open(scanned.path, O_RDONLY | O_CLOEXEC), open(new, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0o600))
+        let from = open(scanned.path, O_RDONLY | O_CLOEXEC)
+        let to = open(new, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0o600)
         defer {
             if from >= 0 { close(from) }
             if to >= 0 { close(to) }
         }
         guard from >= 0, to >= 0 else { throw .system(new, SystemError("open")) }
-        var (done, chunk) = (0, [UInt8](repeating: 0, count: 1 << 20))
+        var done = 0
+        var chunk = [UInt8](repeating: 0, count: 1 << 20)
         while done < scanned.fileBytes {
             let count = read(from, &chunk, chunk.count)
             guard count > 0 else { throw .system(scanned.path, SystemError("read", count == 0 ? EIO : errno)) }
