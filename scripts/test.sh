@@ -100,6 +100,9 @@ targets() {
     run "$1" "^($names)\\." "${@:3}" || fail "tier $1 failed; all it printed is in .build/test-$1.log"
 }
 
+# The status of a part that has left out some of its tests, and so has neither passed nor failed.
+incomplete=78
+
 # Whether there is time to start something. If not, its name is noted.
 has_time_for() {
     [ -z "$minutes" ] || [ $SECONDS -lt $((minutes * 60)) ] || { say "$1" >>"$scratch/left-out"; return 1; }
@@ -126,6 +129,7 @@ suites() {
         done 3< <(grep -F "ClusterTests.$type/" <<<"$all")
     done
     [ $status -eq 0 ] || fail "tier $name failed; all it printed is in .build/test-$name.log"
+    [ ! -s "$scratch/left-out" ] || return $incomplete
 }
 
 only() {
@@ -219,6 +223,7 @@ leave_running() {
             wait "$pid" || status=$?
             case $status in
                 0) passed+=("${running[$pid]}"); say "== ${running[$pid]} has passed, $SECONDS s from the start" ;;
+                "$incomplete") ;;
                 77) skipped+=("${running[$pid]}") ;;
                 *) failed+=("${running[$pid]}") ;;
             esac
@@ -308,6 +313,6 @@ done
 # The failures are repeated, because the output of other tiers has buried them.
 for name in "${failed[@]}"; do grep -s -m 8 -A 3 '^✘' ".build/test-$name.log" | cut -c 1-600 >&2 || true; done
 [ ${#failed[@]} -eq 0 ] || fail "failed: ${failed[*]}"
-say "== passed: ${passed[*]}"
+say "== passed: ${passed[*]:-nothing}"
 [ ${#skipped[@]} -eq 0 ] || say "== skipped, because this machine cannot run them: ${skipped[*]}"
 [ ! -s "$scratch/left-out" ] || say "== left out after $minutes minutes: $(paste -sd' ' "$scratch/left-out")"
