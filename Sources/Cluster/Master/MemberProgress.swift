@@ -2,7 +2,7 @@ import AdminAPI
 import ClusterModel
 import Consensus
 
-/// What the master remembers about each member, beyond the end of its link.
+/// The master's record of each member's progress, which outlasts the member's link.
 struct MemberProgress {
     private var receivedPositions: [NodeID: Position] = [:]
     /// The loop time at which each disconnected member was last heard from.

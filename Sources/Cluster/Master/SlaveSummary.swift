@@ -2,7 +2,7 @@ import ClusterModel
 import Consensus
 import Replication
 
-/// What the master knows about an admitted slave or witness that is connected now.
+/// The master's view of an admitted slave or witness that is connected now.
 struct SlaveSummary {
     let member: Member
     var isWitness: Bool = false

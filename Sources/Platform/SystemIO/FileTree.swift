@@ -47,7 +47,9 @@ package enum FileTree {
     /// returns the first error number. Descriptors name the directories, so a link that replaces one is not followed.
     private static func walk(_ name: [CChar], in parent: Int32, _ operation: Operation) -> Int32? {
         var status: stat = stat()
-        guard fstatat(parent, name, &status, AT_SYMLINK_NOFOLLOW) == 0 else { return nil }
+        guard fstatat(parent, name, &status, AT_SYMLINK_NOFOLLOW) == 0 else {
+            return [ENOENT, ENOTDIR].contains(errno) ? nil : errno
+        }
         let isDirectory: Bool = status.st_mode & S_IFMT == S_IFDIR
         let failure: Int32? = isDirectory ? walkEntries(of: name, in: parent, operation) : nil
         return operation(parent, name, isDirectory) == 0 || errno == ENOENT ? failure : failure ?? errno

@@ -3,7 +3,7 @@ import Glibc
 import Testing
 
 extension ClusterTier {
-    /// Who may join a cluster.
+    /// Only an authorized node may join a cluster.
     @Suite struct JoinAuthorizationTests {
         @Test func `a stranger is refused in words`() throws {
             let secret = #"{"name": "shop", "secret": "0123456789abcdef"}"#

@@ -3,7 +3,7 @@ import Glibc
 import Testing
 
 extension ClusterTier {
-    /// Who may log in where clients have accounts.
+    /// With accounts, a client must authenticate.
     @Suite struct LoginTests {
         @Test func `only a password lets a client in, whoever the node runs as`() throws {
             try Cluster.run(slaves: 0) { cluster in

@@ -1,6 +1,6 @@
 import MySQLProtocol
 
-/// What a connection's login has shown about its account.
+/// The properties of a connection's account that its login has shown.
 package struct LoginFacts {
     /// The challenge and response of the client's relayed login.
     var relayedExchange: RelayedExchange?

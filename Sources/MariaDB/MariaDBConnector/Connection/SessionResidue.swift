@@ -1,4 +1,4 @@
-/// What the client sessions that used a pooled connection have left in it, and which the server does not report.
+/// The state that client sessions have left in a pooled connection, and that the server does not report.
 package struct SessionResidue {
     /// The session that ran the last statement, whose diagnostics the connection still holds.
     package var lastSessionID: UInt64 = 0 {

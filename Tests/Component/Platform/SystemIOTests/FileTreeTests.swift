@@ -23,6 +23,14 @@ struct FileTreeTests {
         }
     }
 
+    @Test func `a path that cannot be examined does not count as missing`() throws {
+        let directory = try FileTree.createTemporary(prefix: "ddbnode-test")
+        defer { try? FileTree.remove(directory) }
+        try #require(symlink("loop", directory + "/loop") == 0)
+        #expect(throws: SystemError.self) { try FileTree.remove(directory + "/loop/file") }
+        try FileTree.remove(directory + "/missing/file")
+    }
+
     @Test(.enabled(if: geteuid() == 0, "only root may give files away"))
     func `a change of owner reaches every entry, and follows no link`() throws {
         try withTree { tree, outsideFile in
