@@ -7,6 +7,8 @@ from cluster import ROOT, end, free_port, require, sql, sysbench, wait
 
 # What any application tries again: a transaction that was rolled back, a lost connection.
 PASSING = {"1213", "1927", "2006", "2013"}
+# Every node reports read_only as 0, but a slave's server has a reserved ID.
+IS_SLAVE = "SELECT @@server_id >= 0xffffff00"
 # A check without a method or a path, as clusters of Patroni have it.
 BARE = "\nlisten bare\n    bind 127.0.0.1:{port}\n    option httpchk\n    http-check expect status 200\n"
 
@@ -22,7 +24,7 @@ def run(cluster, options):
 
     def routed():
         wanted = [(writes, "0\n"), (reads, "1\n"), (bare, "0\n")] * 4
-        wait("writes go to the master, and reads to slaves", lambda: all(sql("127.0.0.1", port, "SELECT @@read_only") == is_slave for port, is_slave in wanted))
+        wait("writes go to the master, and reads to slaves", lambda: all(sql("127.0.0.1", port, IS_SLAVE) == is_slave for port, is_slave in wanted))
 
     def rates(name):
         require(loads[name].poll() is None, f"sysbench {name} has ended with {loads[name].returncode}")
