@@ -161,5 +161,9 @@ extension NodeDirectory {
 }
 
 extension ClusterSettings {
-    fileprivate var secrets: Encryption.Secrets? { secret.map { Encryption.Secrets($0.bytes, former: formerSecretFile?.secret?.bytes) } }
+    /// A node of release 0.2.0 knows only the untrimmed secrets.
+    fileprivate var secrets: Encryption.Secrets? {
+        let former: Secret? = formerSecretFile?.secret
+        return secret.map { Encryption.Secrets($0.bytes, former: [$0.untrimmedBytes, former?.bytes, former?.untrimmedBytes].compactMap(\.self)) }
+    }
 }

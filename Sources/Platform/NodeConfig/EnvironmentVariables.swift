@@ -37,6 +37,8 @@ package struct EnvironmentVariables: Sendable {
             throw Failure(fileName, "\(quoted(path)) \(error.explanation)")
         }
         while bytes.last == UInt8(ascii: "\n") || bytes.last == UInt8(ascii: "\r") { bytes.removeLast() }
+        // The cluster secret is trimmed later, because a node accepts both of its readings.
+        if name != "DDBNODE_CLUSTER_SECRET" { bytes = Secret.trimming(bytes) }
         guard let text = String(validating: bytes, as: UTF8.self), !text.isEmpty else {
             throw Failure(fileName, "\(quoted(path)) is empty or is not UTF-8 text")
         }

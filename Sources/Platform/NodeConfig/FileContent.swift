@@ -9,9 +9,11 @@ struct FileContent {
     }
 
     let bytes: [UInt8]
-    let isAccessibleToOthers: Bool
+    let mode: mode_t
     /// False if the owner is this process's user or root.
     let isOwnedByAnotherUser: Bool
+
+    var isAccessibleToOthers: Bool { mode & 0o077 != 0 }
 
     static func read(_ path: String, bytesMax: Int) throws(Failure) -> FileContent {
         let descriptor = open(path, O_RDONLY | O_CLOEXEC)
@@ -24,7 +26,7 @@ struct FileContent {
             throw error.code == EFBIG ? Failure(explanation: "is longer than \(bytesMax) bytes") : Failure(errno: error.code)
         }
         return FileContent(
-            bytes: bytes, isAccessibleToOthers: status.st_mode & 0o077 != 0, isOwnedByAnotherUser: status.st_uid != geteuid() && status.st_uid != 0)
+            bytes: bytes, mode: status.st_mode, isOwnedByAnotherUser: status.st_uid != geteuid() && status.st_uid != 0)
     }
 }
 

@@ -202,6 +202,8 @@ package enum StartFiles {
     package static let state: String = "node.state"
     /// The statements that a new cluster's first master has yet to run. The file also permits its node to bootstrap that cluster.
     package static let firstStart: String = "first-start.sql"
+    /// The directory in which a restore works, and the file that describes a finished one.
+    package static let restoring: String = "restoring", restored: String = "restored"
 }
 
 /// An option of mariadbd, as in `--name=value`.

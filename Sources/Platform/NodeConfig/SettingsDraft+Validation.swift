@@ -107,6 +107,9 @@ extension SettingsDraft {
         if isSpecified("cluster.secret"), isSpecified("cluster.secretFile") {
             return recordError("cluster.secretFile", "give either this or cluster.secret, not both")
         }
+        if let given = settings.cluster.secret, case let trimmed = Secret(trimming: given.bytes), trimmed.bytes.count >= 16 {
+            settings.cluster.secret = trimmed
+        }
         if let path = settings.cluster.secretFile {
             settings.cluster.secret = readSecret(from: path, for: "cluster.secretFile", bytesMin: 16)
         }
@@ -163,6 +166,7 @@ extension SettingsDraft {
         do throws(SecretFile.Refusal) {
             let secret = try SecretFile.read(path)
             if secret.bytes.count >= bytesMin { return secret }
+            if secret.untrimmedBytes.count >= bytesMin { return Secret(bytes: secret.untrimmedBytes) }
             recordError(key, "\(quoted(path)) must hold \(bytesMin) to \(Secret.bytesMax) bytes, holds \(secret.bytes.count)")
         } catch {
             recordError(key, error.description)
@@ -204,6 +208,9 @@ extension SettingsDraft {
 
     private mutating func checkDataDirectory() {
         guard let data = settings.dataDirectory, isValid("data"), !fileExists(data + "/node.state") else { return }
+        if fileExists(data + "/" + StartFiles.restoring), !fileExists(data + "/mariadb") {
+            return recordError("data", "\(quoted(data)) holds an unfinished restore: run the restore again, or empty the directory")
+        }
         guard ["ibdata1", "aria_log_control", "mysql/db.frm", "mysql.ibd"].contains(where: { fileExists(data + "/" + $0) }) else { return }
         recordError(
             "data",

@@ -7,14 +7,14 @@ package final class Encryption: Sendable {
     /// The cluster secrets. During a rotation, nodes also accept the former secret and use it to reach nodes that lack the new one.
     package struct Secrets: Sendable, Equatable {
         package var current: [UInt8]
-        package var former: [UInt8]?
+        package var former: [[UInt8]]
 
-        package init(_ current: [UInt8], former: [UInt8]? = nil) {
+        package init(_ current: [UInt8], former: [[UInt8]] = []) {
             self.current = current
             self.former = former
         }
 
-        fileprivate var all: [[UInt8]] { [current] + (former.map { [$0] } ?? []) }
+        fileprivate var all: [[UInt8]] { former.reduce([current]) { $0.contains($1) ? $0 : $0 + [$1] } }
     }
 
     /// One combination of secret and encryption for connecting to another node.
