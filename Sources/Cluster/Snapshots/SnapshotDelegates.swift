@@ -11,6 +11,8 @@ package import ReplicationLog
     var snapshotRefusal: String? { get }
     /// The slave's replica, or nil on a master.
     var replicaToCopy: (any CopiedReplica)? { get }
+    /// The master whose heartbeats this slave receives.
+    var liveMaster: NodeID? { get }
 }
 
 /// The replication state of a slave that donates a snapshot.

@@ -32,6 +32,8 @@ package import Replication
     private static let connectTimeoutMs = 3000
     /// The limit on bytes queued for the disk before reading from the link pauses.
     private static let pendingBytesMax: UInt64 = 4 << 20
+    /// A base backup outlasts the retries of its store, unless its donor is the master, whose commits could wait for it.
+    private static let storeStallMsMax: Int = 400_000
     private static let progressLogIntervalMs = 10_000
 
     private let context: NodeContext
@@ -172,7 +174,8 @@ package import Replication
             // Nothing is read while paused, so neither the donor's silence nor its abort can be detected. Check the restore's progress instead.
             lastPausedMs = now
             // Wait twice the timeout, so that a live donor aborts first and reports the reason.
-            guard now - lastRestoreProgressMs <= 2 * limit else { return fail("the restore made no progress for \(now - lastRestoreProgressMs) ms") }
+            let stallMsMax: Int = makeReceiver != nil && donor.role == .slave ? Self.storeStallMsMax : 2 * limit
+            guard now - lastRestoreProgressMs <= stallMsMax else { return fail("the restore made no progress for \(now - lastRestoreProgressMs) ms") }
         } else if let channel, channel.isConnected {
             let silentMs = now - max(channel.lastHeardMs, lastPausedMs)
             guard silentMs <= limit else { return fail("nothing was heard for \(silentMs) ms") }

@@ -1,4 +1,4 @@
-import ClusterModel
+package import ClusterModel
 import DataDirectory
 package import Digests
 import Dispatch
@@ -27,6 +27,7 @@ extension StreamHash: StreamDigest {}
     package let kind: SnapshotKind
     /// The name of the node that receives the snapshot.
     package let joinerName: String
+    private let joinerID: NodeID?
     private let onFinished: @LoopActor (Outcome) -> Void
     private var source: SnapshotSource?
     /// The replica being copied, if this node is a slave.
@@ -46,7 +47,7 @@ extension StreamHash: StreamDigest {}
 
     /// `over` is called on completion or failure, unless `close()` is called first.
     package init(
-        _ context: NodeContext, _ server: SnapshotServer, _ channel: Channel, _ kind: SnapshotKind, joiner: String,
+        _ context: NodeContext, _ server: SnapshotServer, _ channel: Channel, _ kind: SnapshotKind, joiner: String, joinerID: NodeID?,
         over: @escaping @LoopActor (Outcome) -> Void
     ) {
         self.context = context
@@ -54,6 +55,7 @@ extension StreamHash: StreamDigest {}
         self.channel = channel
         self.kind = kind
         self.joinerName = joiner
+        self.joinerID = joinerID
         self.onFinished = over
     }
 
@@ -84,7 +86,8 @@ extension StreamHash: StreamDigest {}
         switch kind {
         case .physical:
             options.isReplica = replica != nil
-            startSource(options)
+            // The stream carries all redo that is written during the copy, and mariadb-backup stops a slave only for its last phase.
+            if replica == nil { startSource(options) } else { stopApplying { [weak self] in self?.startSource(options) } }
         case .logical:
             options.kind = .logical
             guardAgainstDDL { [weak self] in self?.startSource(options) }
@@ -94,11 +97,7 @@ extension StreamHash: StreamDigest {}
     /// Keeps DDL from invalidating a logical copy. A DDL statement that ran during the copy could be in it already, and would fail when
     /// replayed. A slave therefore stops its SQL thread, and a master compares its schema fingerprint afterwards.
     private func guardAgainstDDL(_ done: @escaping @LoopActor () -> Void) {
-        if replica != nil {
-            return context.database.replica.stopApplying { [weak self] result in
-                if case .failure(let error) = result { self?.fail("the donor's SQL thread can't be stopped: \(error)") } else { done() }
-            }
-        }
+        guard replica == nil else { return stopApplying(done) }
         context.database.contents.readSchemaFingerprint { [weak self] result in
             switch result {
             case .success(let mark):
@@ -106,6 +105,12 @@ extension StreamHash: StreamDigest {}
                 done()
             case .failure(let error): self?.fail("the donor's schema can't be read: \(error)")
             }
+        }
+    }
+
+    private func stopApplying(_ done: @escaping @LoopActor () -> Void) {
+        context.database.replica.stopApplying { [weak self] result in
+            if case .failure(let error) = result { self?.fail("the donor's SQL thread can't be stopped: \(error)") } else { done() }
         }
     }
 
@@ -179,6 +184,8 @@ extension StreamHash: StreamDigest {}
             consumedBytes = channel.totalBytesSent
             lastProgressMs = now
         }
+        // A master fetches a base backup, and ends the transfer itself if its store stays down. No commit waits for a slave's copy.
+        if let joinerID, server.donor.liveMaster == joinerID { return }
         guard now - lastProgressMs > context.settings.replication.peerTimeoutMs else { return }
         fail("the joiner read nothing for \(now - lastProgressMs) ms")
     }

@@ -21,6 +21,8 @@ package final class BackupUnpacker: @unchecked Sendable {
     private let log: ServerLog
     private let stream: PipeEnd
     private let extractor: ChildProcess
+    /// Streams of release 0.2.0 have not been filtered.
+    private var filter: HiddenDirectoryFilter = HiddenDirectoryFilter()
 
     /// Fails at once if either program is missing.
     ///
@@ -42,6 +44,10 @@ package final class BackupUnpacker: @unchecked Sendable {
     }
 
     @discardableResult package func write(_ piece: [UInt8]) throws(MariaDBServerError) -> Bool {
+        try send(piece.withUnsafeBytes { filter.filter($0) })
+    }
+
+    private func send(_ piece: [UInt8]) throws(MariaDBServerError) -> Bool {
         var written: Int = 0
         while written < piece.count {
             let result: Result<PipeEnd.TransferResult, SystemError> = piece[written...].withUnsafeBytes { rest in
@@ -58,6 +64,7 @@ package final class BackupUnpacker: @unchecked Sendable {
     }
 
     @discardableResult package func finishStream() throws(MariaDBServerError) -> Bool {
+        guard try send(filter.remainder) else { return false }
         stream.close()
         guard let exit = try finish(extractor) else { return false }
         guard exit.isSuccess else { throw extractionFailed(exit) }

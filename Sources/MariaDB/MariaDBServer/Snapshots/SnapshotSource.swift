@@ -98,6 +98,9 @@ package final class SnapshotSource: Sendable {
         let pieceRequests: CancellableSemaphore
         let report: (Event) -> Void
 
+        /// Without a checkpoint, the stream has all redo since the last one, and a second copy of each table that was created since.
+        private static let replicaArguments: [String] = ["--safe-slave-backup", "--loose-innodb-log-checkpoint-now"]
+
         func run() throws(MariaDBServerError) {
             let paths = try ServerPaths(directory: options.dataDirectory)
             let program = try options.kind == .physical ? options.programs.backup() : options.programs.dump()
@@ -132,7 +135,7 @@ package final class SnapshotSource: Sendable {
                     "--defaults-file=\(login)", "--backup", "--stream=mbstream", "--parallel=\(options.copyThreadCount)",
                     "--target-dir=\(paths.snapshotWorkDirectory)",
                     "--tmpdir=\(paths.snapshotWorkDirectory)",
-                ] + (options.isReplica ? ["--safe-slave-backup"] : [])
+                ] + (options.isReplica ? Self.replicaArguments : [])
             case .logical: ["--defaults-file=\(login)"] + DumpTail.dumpArguments
             }
         }
@@ -156,28 +159,39 @@ package final class SnapshotSource: Sendable {
             var total: UInt64 = 0
             let buffer = UnsafeMutableRawBufferPointer.allocate(byteCount: SnapshotSource.pieceBytesMax, alignment: 16)
             defer { buffer.deallocate() }
+            var filter: HiddenDirectoryFilter = HiddenDirectoryFilter()
             while pieceRequests.wait(orStop: stopRequest) {
-                var filled = 0
-                var isOver = false
-                fill: while filled < buffer.count {
-                    let rest: UnsafeMutableRawBufferPointer = UnsafeMutableRawBufferPointer(rebasing: buffer[filled...])
-                    switch try System.attempt("read from", "a pipe", { () throws(SystemError) in try pipe.read(into: rest, stop: stopRequest) }) {
-                    case .transferred(let count): filled += count
-                    case .stopRequested: return nil
-                    case .otherEndClosed:
-                        isOver = true
-                        break fill
-                    }
+                var piece: [UInt8] = []
+                while piece.isEmpty {
+                    // The filter may add the beginning of a header that it has held back.
+                    guard let count = try fill(.init(rebasing: buffer.dropLast(filter.remainder.count)), from: pipe) else { return nil }
+                    // The stream has ended. `run()` answers this last request with the `finished` or `failed` event.
+                    guard count > 0 else { return total }
+                    let bytes: UnsafeRawBufferPointer = UnsafeRawBufferPointer(rebasing: buffer[..<count])
+                    piece = options.kind == .physical ? filter.filter(bytes) : Array(bytes)
                 }
-                // The stream has ended. `run()` answers this last request with the `finished` or `failed` event.
-                if filled == 0, isOver { return total }
-                let piece = UnsafeRawBufferPointer(rebasing: buffer[..<filled])
-                digest.update(piece)
-                tail.append(piece)
-                total += UInt64(filled)
-                report(.piece(Array(piece)))
+                piece.withUnsafeBytes {
+                    digest.update($0)
+                    tail.append($0)
+                }
+                total += UInt64(piece.count)
+                report(.piece(piece))
             }
             return nil
+        }
+
+        /// Returns the number of bytes, which is smaller than the buffer only at the end of the stream, or nil if a stop was requested.
+        private func fill(_ buffer: UnsafeMutableRawBufferPointer, from pipe: PipeEnd) throws(MariaDBServerError) -> Int? {
+            var filled: Int = 0
+            while filled < buffer.count {
+                let rest: UnsafeMutableRawBufferPointer = UnsafeMutableRawBufferPointer(rebasing: buffer[filled...])
+                switch try System.attempt("read from", "a pipe", { () throws(SystemError) in try pipe.read(into: rest, stop: stopRequest) }) {
+                case .transferred(let count): filled += count
+                case .stopRequested: return nil
+                case .otherEndClosed: return filled
+                }
+            }
+            return filled
         }
     }
 }

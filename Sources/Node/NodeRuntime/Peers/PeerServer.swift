@@ -134,7 +134,8 @@ import TableChecksums
     private func sendSnapshot(_ kind: SnapshotKind) {
         channel.highWaterBytes = node.context.settings.replication.sendBufferBytes
         let joiner = rpcMachine.clientHello.map { "\($0.id)@\($0.address)" } ?? "-"
-        let giving = SnapshotSender(node.context, node.snapshots, channel, kind, joiner: joiner) { [weak self] result in
+        let joinerID: NodeID? = rpcMachine.clientHello.flatMap { NodeID(rawValue: $0.id) }
+        let giving = SnapshotSender(node.context, node.snapshots, channel, kind, joiner: joiner, joinerID: joinerID) { [weak self] result in
             guard let self else { return }
             switch result {
             case .success(let done): self.perform(self.rpcMachine.finishSnapshot(done, nowMs: EventLoop.nowMs()))

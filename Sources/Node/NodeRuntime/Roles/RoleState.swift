@@ -129,6 +129,7 @@ extension RoleState: VerifyDelegate, SnapshotDonor {
     func nodes() -> [NodeStatus] { current.activeRole?.nodes() ?? [] }
     var applyPause: (any ApplyPause)? { current.slave?.replica.applyHold }
     var replicaToCopy: (any CopiedReplica)? { current.slave?.replica }
+    var liveMaster: NodeID? { leaderLink?.hasRecentHeartbeat == true ? leaderLink?.leader : nil }
 
     var snapshotRefusal: String? {
         switch current {
