@@ -23,6 +23,13 @@ package struct LoggedStatement: Sendable {
         package let table: String?
     }
 
+    /// What DDL does, and to which objects.
+    package struct Effect: Equatable, Sendable {
+        /// The most specific verb comes first: `ALTER TABLE … TRUNCATE PARTITION` has `truncate` and `alter`.
+        package var verbs: [String]
+        package var objects: [Object]
+    }
+
     package struct Account: Equatable, Sendable {
         package let user: String
         /// Nil for a role, and for an account whose host is left out.
@@ -85,15 +92,44 @@ package struct LoggedStatement: Sendable {
         let isDatabase: Bool = type == "database" || type == "schema"
         let hasType: Bool = isDatabase || type == "table" || type == "tables"
         guard Self.definitionVerbs.contains(verb), hasType || verb == "truncate" else { return [] }
-        var index: Int = objectIndex + (hasType ? 1 : 0)
+        let named: [Object] = tables(from: objectIndex + (hasType ? 1 : 0))
+        return isDatabase ? named.map { Object(database: $0.table ?? "", table: nil) } : named
+    }
+
+    /// Unlike `objects`, this also covers indexes, sequences, and the other table that an ALTER TABLE names.
+    package var effect: Effect {
+        var effect: Effect = Effect(verbs: [verb], objects: objects)
+        let indices: [Int] = tokens.topLevelIndices(start..<tokens.elements.count)
+        let type: String = tokens.word(objectIndex)
+        if tokens.hasWords("or", "replace", at: start + 1), !effect.objects.isEmpty { effect.verbs.append("drop") }
+        if type == "sequence" {
+            effect.objects = tables(from: objectIndex + 1)
+        } else if type == "index" || tokens.word(objectIndex + 1) == "index", effect.objects.isEmpty {
+            effect.objects = indices.first { tokens.word($0) == "on" }.map { tables(from: $0 + 1) } ?? []
+        }
+        guard verb == "alter", type == "table" else { return effect }
+        for index in indices where index > objectIndex + 1 && !tokens.isCharacter(index - 1, ".") {
+            let word: String = tokens.word(index)
+            let next: String = tokens.word(index + 1)
+            if ["truncate", "drop", "exchange"].contains(word), next == "partition" { effect.verbs.insert(word, at: 0) }
+            if word == "table" { effect.objects += tables(from: index + 1).prefix(1) }
+            guard word == "rename", !["column", "index", "key"].contains(next) else { continue }
+            effect.verbs.append(word)
+            effect.objects += tables(from: index + (next == "to" || next == "as" ? 2 : 1)).prefix(1)
+        }
+        return effect
+    }
+
+    /// Reads a list of tables, which IF EXISTS or IF NOT EXISTS may precede.
+    private func tables(from first: Int) -> [Object] {
+        var index: Int = first
         if tokens.word(index) == "if" { index += tokens.word(index + 1) == "not" ? 3 : 2 }
         var objects: [Object] = []
         while let name = tokens.tableName(at: index) {
-            let last: String = Self.text(name.table)
-            let database: String = name.database.map(Self.text) ?? defaultDatabase
-            objects.append(isDatabase ? Object(database: last, table: nil) : Object(database: database, table: last))
-            guard tokens.isCharacter(name.next, ",") || tokens.word(name.next) == "to" else { break }
-            index = name.next + 1
+            objects.append(Object(database: name.database.map(Self.text) ?? defaultDatabase, table: Self.text(name.table)))
+            index = name.next + (["wait": 2, "nowait": 1][tokens.word(name.next)] ?? 0)
+            guard tokens.isCharacter(index, ",") || tokens.word(index) == "to" else { break }
+            index += 1
         }
         return objects
     }
