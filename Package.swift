@@ -97,9 +97,9 @@ let product: [Target] = [
     module(
         "Sources/Control/Provisioning",
         [
-            "AdminAPI", "AdminClient", "BlockingClient", "ClusterModel", "Consensus", "Console", "DataDirectory", "Digests", "EventLoop",
-            "JoinTokens", "LocalDatabase", "Logging", "Maintenance", "MariaDBConnector", "MariaDBServer", "NodeConfig", "NodeLogging", "Replication",
-            "Restore", "SystemIO", "TLS", "Telemetry",
+            "AdminAPI", "AdminClient", "BackupRepository", "BlockingClient", "ClusterModel", "Consensus", "Console", "DataDirectory", "Digests",
+            "EventLoop", "JoinTokens", "LocalDatabase", "Logging", "Maintenance", "MariaDBConnector", "MariaDBServer", "NodeConfig", "NodeLogging",
+            "Replication", "Restore", "SystemIO", "TLS", "Telemetry",
         ]),
     module("Sources/Control/Console", ["CEdit", "CSystem", "ClusterModel", "EventLoop", "StatementGate", "TLS", "TextProtocol"]),
     module(
@@ -199,12 +199,12 @@ let product: [Target] = [
             "NodeConfig", "StatementGate", "SystemIO",
         ]),
     pure("Sources/MariaDB/ImportMachine", ["AdminAPI", "ClusterModel"]),
-    module("Sources/MariaDB/BlockingClient", ["CMariaDB", "ClusterModel", "LocalDatabase", "TableChecksums"]),
+    module("Sources/MariaDB/BlockingClient", ["CMariaDB", "ClusterModel", "Digests", "LocalDatabase", "TableChecksums"]),
     module(
         "Sources/MariaDB/Restore",
         [
-            "AdminAPI", "BackupRepository", "BinlogFormat", "BlockingClient", "CSystem", "ClusterModel", "Digests", "MariaDBServer", "StatementGate",
-            "SystemIO",
+            "AdminAPI", "BackupRepository", "BinlogFormat", "BlockingClient", "CSystem", "ClusterModel", "Digests", "LocalDatabase", "MariaDBServer",
+            "NodeConfig", "StatementGate", "SystemIO",
         ]),
     module(
         "Sources/Storage/BackupRepository",

@@ -18,33 +18,56 @@ struct RepositoryOptions: ParsableArguments {
 
     @Option(help: ArgumentHelp("The file with the repository's key.", valueName: "file")) var keyFile: String?
     @Option(help: ArgumentHelp("An S3-compatible store (default: AWS_ENDPOINT_URL, else Amazon S3).", valueName: "url")) var endpoint: String?
-    @OptionGroup var output: OutputOptions
+    @Option(help: ArgumentHelp("The store's region (default: AWS_REGION, else us-east-1).", valueName: "name")) var region: String?
+    @Option(help: ArgumentHelp("A PEM file with the store's private CA (default: AWS_CA_BUNDLE).", valueName: "file")) var caFile: String?
 
-    /// The settings of this machine's node, if it has one.
-    var node: NodeSettings? {
-        try? NodeSettings.load(file: configPath(nil) ?? "/etc/ddbnode/node.json", flags: CommandLineFlags(), environment: .current).get()
-    }
+    @Option(help: ArgumentHelp("auto, path or virtual-host: where a request names the bucket.", valueName: "style"), transform: parseAddressing)
+    var addressing: BackupSettings.Addressing?
 
-    var serverProgram: String? { node?.database.serverProgramPath }
+    var isGiven: Bool { repository ?? keyFile ?? endpoint ?? region ?? caFile != nil || addressing != nil }
 
-    func run(_ body: (Repository, Terminal) throws -> Void) throws {
-        var settings = node?.backup ?? BackupSettings()
+    /// The settings of this machine's node, as far as it has any.
+    var node: NodeSettings { NodeSettings.loadValidParts(file: configPath(nil) ?? Installation.defaultConfigPath, environment: .current) }
+
+    func restoration(needsRepository: Bool = true) throws -> Restoration {
+        var settings: BackupSettings = node.backup
         // The node's key and credentials belong to its own repository.
-        if let repository, repository.split(separator: "/") != settings.repository?.split(separator: "/") { settings = BackupSettings() }
+        if let repository, let own = settings.repository, repository.split(separator: "/") != own.split(separator: "/") {
+            settings = BackupSettings()
+        }
         settings.repository = repository ?? settings.repository
         settings.keyFile = keyFile ?? settings.keyFile
         settings.endpoint = endpoint ?? settings.endpoint
-        guard settings.repository != nil else { throw ValidationError("Name the repository with --repository.") }
+        settings.region = region ?? settings.region
+        settings.caFile = caFile ?? settings.caFile
+        settings.addressing = addressing ?? settings.addressing
+        guard settings.repository?.isEmpty == false || !needsRepository else { throw ValidationError("Name the repository with --repository.") }
+        return Restoration(settings, machine: node.database)
+    }
+
+    func run(_ output: OutputOptions, _ body: (Repository, Terminal) throws -> Void) throws {
+        let restoration: Restoration = try restoration()
         try output.run { terminal in
-            do { try body(try Repository(settings), terminal) } catch let failure as OperationFailure { throw CommandFailure(failure.description) }
+            do { try body(try restoration.openRepository(), terminal) } catch let failure as OperationFailure {
+                throw CommandFailure(failure.description)
+            }
             return 0
         }
     }
 }
 
+private func parseAddressing(_ text: String) throws -> BackupSettings.Addressing {
+    guard let addressing = BackupSettings.Addressing(rawValue: text) else {
+        throw ValidationError("must be auto, path or virtual-host, is \"\(text)\".")
+    }
+    return addressing
+}
+
 /// The options that choose a moment.
 struct TargetOptions: ParsableArguments {
-    @Option(help: ArgumentHelp("Include this second, such as 2026-01-31T12:00:00Z. Without a zone, it is this machine's.", valueName: "time"))
+    @Option(
+        help: ArgumentHelp(
+            "Include this second, such as 2026-01-31T12:00:00Z or \"10m ago\". Without a zone, it is this machine's.", valueName: "time"))
     var to: String?
 
     @Option(help: ArgumentHelp("Stop after this transaction.", valueName: "gtid")) var toGtid: String?
@@ -60,8 +83,14 @@ struct TargetOptions: ParsableArguments {
         if let text = toGtid ?? beforeGtid, GTID(text) == nil { throw ValidationError("A GTID has the form 0-1-42, is \"\(text)\".") }
     }
 
+    var isGiven: Bool { to ?? toGtid ?? beforeGtid ?? history != nil }
+
     /// States how a time was understood.
     func target(_ terminal: Terminal) -> RestoreTarget {
+        if let to, let moment = Moment(ago: to) {
+            terminal.say("The time is \(moment.text).")
+            return .time(moment)
+        }
         guard let to, let moment = Moment(to) else {
             return toGtid.flatMap { GTID($0) }.map { .through($0) } ?? beforeGtid.flatMap { GTID($0) }.map { .before($0) } ?? .latest
         }
@@ -73,8 +102,8 @@ struct TargetOptions: ParsableArguments {
 }
 
 private func parseMoment(_ text: String) throws -> Moment {
-    guard let moment = Moment(text) else {
-        throw ValidationError("A time has the form 2026-01-31T12:00:00Z or \"2026-01-31 13:00+01:00\", is \"\(text)\".")
+    guard let moment = Moment(text) ?? Moment(ago: text) else {
+        throw ValidationError("A time has the form 2026-01-31T12:00:00Z, \"2026-01-31 13:00+01:00\" or \"10m ago\", is \"\(text)\".")
     }
     return moment
 }
@@ -107,11 +136,12 @@ struct BackupCommand: ParsableCommand {
     struct Create: ParsableCommand {
         static let configuration: CommandConfiguration = CommandConfiguration(abstract: "Take a base backup now, from a slave if there is one.")
         @Argument(help: ClusterOptions.nodeHelp, transform: parseEndpoint) var node: NodeEndpoint?
+        @Flag(help: "Begin an empty repository in a location that has lost the cluster's.") var newRepository: Bool = false
         @OptionGroup var cluster: ClusterOptions
 
         func run() throws {
             try cluster.run(at: node) { client, terminal in
-                try BackupClient(client, terminal).create()
+                try BackupClient(client, terminal).create(isNewRepository: newRepository)
                 return 0
             }
         }
@@ -120,10 +150,11 @@ struct BackupCommand: ParsableCommand {
     struct List: ParsableCommand {
         static let configuration: CommandConfiguration = CommandConfiguration(abstract: "Show the base backups, and which moments can be restored.")
         @OptionGroup var repository: RepositoryOptions
+        @OptionGroup var output: OutputOptions
 
         func run() throws {
-            try repository.run { repository, terminal in
-                let all = try repository.histories().map(Self.describe)
+            try repository.run(output) { repository, terminal in
+                let all = try History.all(in: repository).map(Self.describe)
                 terminal.result(
                     all.isEmpty ? ["The repository is empty."] : all.flatMap(\.lines), json: .object([("histories", .list(all.map(\.json)))]))
             }
@@ -132,7 +163,7 @@ struct BackupCommand: ParsableCommand {
         private static func describe(_ history: History) throws -> (lines: [String], json: JSONValueTree) {
             let bases = try history.bases()
             let drill = history.lastDrill()
-            let last = bases.last.map { max($0.time, history.endTime).text }
+            let last = bases.first.map { max($0.time, history.endTime).text }
             let window = bases.first.map { "restores \($0.time.text) (\($0.position)) to \(last ?? "") (\(history.end))" } ?? "has no base backup yet"
             let lines = bases.map {
                 "  base backup of \($0.time.text) at \($0.position): \($0.bytes >> 20) MiB, stored in \($0.storedBytes >> 20 + 1) MiB"
@@ -140,7 +171,7 @@ struct BackupCommand: ParsableCommand {
             let objects: [JSONValueTree] = bases.map {
                 .object([
                     ("time", .text($0.time.text)), ("position", .text("\($0.position)")), ("bytes", .number($0.bytes)),
-                    ("stored_bytes", .number($0.storedBytes)),
+                    ("stored_bytes", .number($0.storedBytes)), ("id", .text($0.name)), ("series", .text($0.filesSeries)),
                 ])
             }
             return (
@@ -160,15 +191,16 @@ struct BackupCommand: ParsableCommand {
         @OptionGroup var repository: RepositoryOptions
         @Option(help: ArgumentHelp("The history to verify (default: the latest).", valueName: "id")) var history: String?
         @Option(help: ArgumentHelp("A directory with room for the data (default: TMPDIR, else /var/tmp).", valueName: "dir")) var scratch: String?
+        @OptionGroup var output: OutputOptions
 
         func run() throws {
-            try repository.run { repository, terminal in
+            try repository.run(output) { repository, terminal in
                 let parent = try absolutePath(ofDirectory: scratch ?? ProcessEnvironment.all["TMPDIR"] ?? "/var/tmp")
-                let plan = try RestorePlan(repository, target: .latest, history: history)
+                let plan = try RestorePlan(repository, RestorePlan.Request(.latest, history: history), waiting: terminal.progress)
                 let work = "\(parent)/ddbnode-verify-\(History.makeID())"
                 RemoveScratch.arrange(for: work)
-                let (restored, count) = try RestoredDatabase.drill(
-                    plan, work: work, program: self.repository.serverProgram, progress: terminal.progress)
+                let restored = try RestoredDatabase(plan, work: work, machine: self.repository.node.database, progress: terminal.progress)
+                let count: Int = try restored.completeDrill()
                 terminal.result(
                     ["History \(plan.history.id) was restored to \(restored.position) (\(restored.time.text)), and its \(count) tables are sound."],
                     json: .object(restored.fields + [("tables", .number(count))]))
@@ -209,28 +241,32 @@ struct BackupCommand: ParsableCommand {
 struct RestoreCommand: ParsableCommand {
     static let configuration: CommandConfiguration = CommandConfiguration(
         commandName: "restore", abstract: "Create the data directory of a new cluster's first node from a repository.",
-        discussion: "Without a moment, it restores the latest one. After a failure, the directory is empty.")
+        discussion: """
+            Without a moment, it restores the latest one. After a failure, the same command continues with what it has downloaded. \
+            ddbnode init --restore also configures and starts the node.
+            """)
 
     @OptionGroup var repository: RepositoryOptions
     @Option(help: ArgumentHelp("The new data directory, which must be empty.", valueName: "dir")) var data: String
     @OptionGroup var moment: TargetOptions
+    @Option(help: ArgumentHelp("The base backup to begin with (default: the newest that precedes the moment).", valueName: "id")) var base: String?
+    @OptionGroup var output: OutputOptions
 
     func run() throws {
-        try repository.run { repository, terminal in
-            let plan = try RestorePlan(repository, target: moment.target(terminal), history: moment.history)
-            let data = try absolutePath(ofDirectory: data)
-            guard ((try? FileIO.entryNames(in: data)) ?? []).allSatisfy(["lost+found", "restoring"].contains) else {
-                throw CommandFailure("\(data) is not empty, and nothing was changed; give another directory with --data")
-            }
-            let restored = try RestoredDatabase(plan, work: data + "/restoring", program: self.repository.serverProgram, progress: terminal.progress)
-            try restored.install(inDataDirectory: data)
-            if let owner = SystemService.owner { try? FileTree.changeOwner(of: data, user: owner.user, group: owner.group) }
-            let options =
-                plan.base.serverOptions.isEmpty ? [] : ["The cluster had these database.options: \(plan.base.serverOptions.joined(separator: " "))"]
-            terminal.result(
-                ["History \(plan.history.id) was restored to \(restored.position) (\(restored.time.text))."] + options
-                    + ["Start it as the master of a new cluster, and let empty nodes join it:", "", "  ddbnode --role master --data \(data)"],
-                json: .object(restored.fields + [("data", .text(data))]))
+        let restoration: Restoration = try repository.restoration()
+        try output.run { terminal in
+            let path: String = Installation.absolute(data)
+            let restored: RestoredDirectory = try restoration.restore(
+                RestorePlan.Request(moment.target(terminal), history: moment.history, base: base), into: path, terminal)
+            let options: [String] = restored.environment.options.sorted(by: <).map { "--\($0)=\(isSecretOption($0, value: $1) ? "(hidden)" : $1)" }
+            let lines: [String] =
+                restored.report + (options.isEmpty ? [] : ["The cluster had these database.options: \(options.joined(separator: " "))"]) + [
+                    "This command makes it a cluster with the former accounts and settings, which archives again:", "",
+                    "  ddbnode init --listen <this machine>:7001 --data \(shellWord(path))", "",
+                    "This one starts it without any of the former configuration:", "", "  ddbnode --role master --data \(shellWord(path))",
+                ]
+            terminal.result(lines, json: .object(restored.json + [("data", .text(path))]))
+            return 0
         }
     }
 }
@@ -269,7 +305,7 @@ struct LogCommand: ParsableCommand {
 
     struct Search: ParsableCommand {
         private static let kinds: [String] = [
-            "insert", "update", "delete", "ddl", "create", "alter", "drop", "truncate", "rename", "grant", "revoke",
+            "insert", "update", "delete", "ddl", "create", "alter", "drop", "truncate", "rename", "exchange", "grant", "revoke",
         ]
 
         static let configuration: CommandConfiguration = CommandConfiguration(
@@ -287,6 +323,7 @@ struct LogCommand: ParsableCommand {
             guard Self.kinds.contains(kind?.lowercased() ?? "ddl") else {
                 throw ValidationError("--kind must be one of \(Self.kinds.joined(separator: ", ")).")
             }
+            guard limit > 0 else { throw ValidationError("--limit must be at least 1.") }
             let start = try since.map {
                 try BackupSettings.milliseconds(in: $0).map { Moment(seconds: Moment.now.seconds - $0 / 1000) } ?? parseMoment($0)
             }

@@ -1,5 +1,6 @@
 import AdminClient
 import ArgumentParser
+import BackupRepository
 import ClusterModel
 import JoinTokens
 import Maintenance
@@ -12,7 +13,8 @@ struct InstallationOptions: ParsableArguments {
     var listen: NodeAddress
 
     @Option(help: ArgumentHelp("The configuration file to write.", valueName: "file")) var config: String = Installation.defaultConfigPath
-    @Option(help: ArgumentHelp("The data directory, which must be empty.", valueName: "dir")) var data: String = Installation.defaultDataPath
+    @Option(help: ArgumentHelp("The data directory, which must be empty or just restored.", valueName: "dir")) var data: String = Installation
+        .defaultDataPath
 
     @Option(
         help: ArgumentHelp("The address for applications, whose sessions run on the master, or off (default: port 3306).", valueName: "host:port"))
@@ -41,6 +43,9 @@ struct InstallationOptions: ParsableArguments {
         installation.memoryBytes = memory
         installation.startsService = !noStart
         installation.replacesFiles = force
+        installation.serverProgram = (try? EnvironmentVariables.current.read("DDBNODE_DATABASE_PROGRAM")).map {
+            $0.value.contains("/") ? Installation.absolute($0.value) : $0.value
+        }
         return installation
     }
 }
@@ -63,22 +68,34 @@ struct InitCommand: ParsableCommand {
         discussion: """
             The command writes a configuration with accounts, TLS and a new secret, starts the service if systemd runs here, and prints the \
             command with which other machines join. The administrator's account is created at the node's first start.
+
+            With --restore, or in a data directory that ddbnode restore has made, the cluster has the data, accounts, options and settings of a \
+            backup, and archives to the same repository again.
             """)
 
     @OptionGroup var options: InstallationOptions
-    @Option(help: "The cluster's name.") var name: String = "ddb"
-    @Option(help: ArgumentHelp("The administrator's account.", valueName: "user")) var adminUser: String = "admin"
+    @Option(help: "The cluster's name (default: ddb, or that of a restored cluster).") var name: String?
+    @Option(help: ArgumentHelp("The administrator's account (default: admin, unless a restored cluster has one).", valueName: "user")) var adminUser:
+        String?
 
     @Option(help: ArgumentHelp("A file with the administrator's password (default: one is generated).", valueName: "file"))
     var adminPasswordFile: String?
 
-    @Option(help: ArgumentHelp("require refuses clients without TLS, and prefer accepts them.", valueName: "policy"))
-    var tlsClients: String = "require"
+    @Option(
+        help: ArgumentHelp(
+            "require refuses clients without TLS, and prefer accepts them (default: require, or that of a restored cluster).", valueName: "policy"))
+    var tlsClients: String?
 
     @Option(help: ArgumentHelp("The lifetime of the join token (default: 24h).", valueName: "duration"), transform: parseSeconds) var ttl: Int?
+    @Flag(help: "Restore the cluster from a backup repository, to its latest moment unless another is given.") var restore: Bool = false
+    @Flag(help: "Make the restored cluster a staging copy, which never writes to the repository and runs no events.") var clone: Bool = false
+    @OptionGroup(title: "Restoring") var repository: RepositoryOptions
+    @OptionGroup(title: "Restoring") var moment: TargetOptions
 
     func validate() throws {
-        guard ["require", "prefer"].contains(tlsClients) else { throw ValidationError("--tls-clients must be require or prefer.") }
+        guard ["require", "prefer", nil].contains(tlsClients) else { throw ValidationError("--tls-clients must be require or prefer.") }
+        guard restore || !repository.isGiven && !moment.isGiven else { throw ValidationError("A repository and a moment go with --restore.") }
+        guard let adminUser else { return }
         let isPlain = (1...64).contains(adminUser.count) && adminUser.allSatisfy { $0.isASCII && ($0.isLetter || $0.isNumber || "_-.".contains($0)) }
         guard isPlain, !["root", "mysql", "PUBLIC"].contains(adminUser), !adminUser.hasPrefix("ddbnode") else {
             throw ValidationError("--admin-user must consist of letters, digits, _, - or ., and must not be root, mysql or begin with ddbnode.")
@@ -86,13 +103,17 @@ struct InitCommand: ParsableCommand {
     }
 
     func run() throws {
-        var founder = ClusterFounder(options.installation)
-        founder.clusterName = name
-        founder.administrator = adminUser
-        founder.password = try adminPasswordFile.map(readPassword)
-        founder.clientEncryption = tlsClients == "prefer" ? .prefer : .require
-        founder.tokenLifetimeSeconds = ttl ?? JoinToken.defaultLifetimeSeconds
+        let password: String? = try adminPasswordFile.map(readPassword)
+        var restoration: Restoration = try repository.restoration(needsRepository: restore)
+        restoration.isClone = clone
         try options.output.run { terminal in
+            if restore { restoration.request = RestorePlan.Request(moment.target(terminal), history: moment.history) }
+            var founder = ClusterFounder(options.installation, restoration)
+            founder.clusterName = name
+            founder.administrator = adminUser
+            founder.password = password
+            founder.clientEncryption = tlsClients.flatMap(ClientEncryption.init)
+            founder.tokenLifetimeSeconds = ttl ?? JoinToken.defaultLifetimeSeconds
             try founder.run(terminal)
             return 0
         }

@@ -9,11 +9,17 @@ usage() {
 usage: scripts/test/backup.sh [part ...]
 
   manual, manual-s3   the commands of Docs/Backup.md, on an encrypted directory or in MinIO, which needs micromamba
+  recovery, recovery-s3
+                      a destroyed production cluster that init --restore and join bring back, and a clone
+  stores              a private CA, virtual hosts, encryption headers, expiring credentials, a locked bucket and a continued restore
+  stores-outage       a base backup and a restore through an outage of 70 s
+  stores-idle         the requests of an idle cluster, counted for five minutes
+  stores-day          the requests and the time for restoring a day of one-second segments
   faults, faults-s3   kills of nodes, a stalled store and the loss of all nodes under load, then restores to random GTIDs
   damage              stock tools, damaged objects, retention, drills, a broken chain and another cluster's repository
   tables              restore-table for many kinds of tables, under unusual server options
-  manual-11.8, tables-11.8
-                      the same on MariaDB 11.8; both need root
+  manual-11.8, recovery-11.8, tables-11.8
+                      the same on MariaDB 11.8; they need root
   survivors           XA, a wrong key, an interrupted drill, old nodes that meet a restored cluster, and a forced promotion
   disks               a full disk under the repository and under a restore; needs root
   listing             a listing of several pages in MinIO
@@ -24,12 +30,12 @@ instead of building one.
 TEXT
 }
 
-all=(manual damage faults tables survivors disks manual-s3 faults-s3 listing manual-11.8 tables-11.8)
+all=(manual recovery stores damage faults tables survivors disks manual-s3 recovery-s3 faults-s3 listing stores-{outage,idle,day} {manual,recovery,tables}-11.8)
 for part in "$@"; do
     case $part in -h | --help) usage; exit 0 ;; esac
     [[ " ${all[*]} speed " == *" $part "* ]] || { printf 'backup.sh: there is no part %s\n\n' "$part" >&2; usage >&2; exit 2; }
 done
 [ $# -gt 0 ] || set -- "${all[@]}"
-packages+=(python3 procps curl zstd)
+packages+=(python3 procps curl zstd openssl tzdata)
 need_binary
 run_parts Backup "$@"

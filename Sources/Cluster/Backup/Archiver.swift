@@ -2,6 +2,8 @@ import BackupMachine
 import BackupRepository
 import BlockingClient
 import ClusterModel
+import Consensus
+import DataDirectory
 import Dispatch
 import EventLoop
 import LocalDatabase
@@ -19,6 +21,13 @@ import ReplicationLog
         case gap
     }
 
+    /// The master's condition at one instant.
+    struct Standing {
+        let hasQuorum: Bool
+        /// Whether every node reads format 2.
+        let mayUpgrade: Bool
+    }
+
     /// Only the archiver's queue uses the writer.
     private final class WriterBox: @unchecked Sendable {
         var writer: ArchiveWriter?
@@ -31,30 +40,61 @@ import ReplicationLog
     private let context: NodeContext
     private let queue: DispatchQueue = DispatchQueue(label: "ddbnode.archive")
     private let box: WriterBox = WriterBox()
-    private let hasQuorum: @LoopActor () -> Bool
+    private let standing: @LoopActor () -> Standing
     private var report: (@LoopActor (Event) -> Void)?
     private var reader: CommittedLogReader?
     private var buffer: [UInt8] = []
     private var isWriting: Bool = false
+    private var isFindingGoal: Bool = false
     /// The position up to which the binlog is being read. If it was the last committed one at a time, the archive will
     /// be complete up to then.
     private var goal: (position: Position, time: Moment?)?
     private(set) var history: History
+    private var checkedAt: Moment
+    /// A moment that somebody waits to be able to restore.
+    var awaited: Moment?
+    /// The environment of this master's server.
+    var environment: ServerEnvironment
+    /// The environment that the writer has been given.
+    private var described: ServerEnvironment?
 
     init(
-        _ context: NodeContext, _ history: History, hasQuorum: @escaping @LoopActor () -> Bool,
+        _ context: NodeContext, _ access: BackupAccess, _ history: History, _ environment: ServerEnvironment,
+        standing: @escaping @LoopActor () -> Standing,
         report: @escaping @LoopActor (Event) -> Void
     ) {
         self.context = context
         self.history = history
-        self.hasQuorum = hasQuorum
+        checkedAt = history.endTime
+        self.environment = environment
+        self.standing = standing
         self.report = report
-        let access = BackupAccess(context)
         let box = box
         queue.perform { () throws(OperationFailure) in
             box.writer = try ArchiveWriter(history, binlogStart: access.binlogStart())
         } done: { [self] result in
             if case .failure(let error) = result { end(.failed(error.description)) } else { readNextSource() }
+        }
+    }
+
+    /// The current second can still get commits, and a master without a quorum may have a successor.
+    var currentMoment: Moment? { standing().hasQuorum ? Moment(seconds: Moment.now.seconds - 1) : nil }
+    var isIdle: Bool { !isWriting && goal == nil && !isFindingGoal }
+
+    func covers(_ needed: ArchiveEnd) -> Bool { history.end >= needed.position && history.endTime >= needed.time }
+
+    /// Archives what has been committed, without waiting for the interval.
+    func flush(currentAt time: Moment?) {
+        awaited = time
+        setGoal(currentAt: time)
+    }
+
+    private func setGoal(currentAt time: Moment?) {
+        isFindingGoal = true
+        context.findLastCommit { [self] position in
+            isFindingGoal = false
+            goal = position.map { ($0, time) } ?? (context.appliedPosition.value, nil)
+            advance()
         }
     }
 
@@ -106,9 +146,7 @@ import ReplicationLog
     private func scheduleInterval() {
         context.loop.after(milliseconds: Self.flushIntervalMs) { [self] in
             guard report != nil else { return }
-            // The current second can still get commits.
-            goal = goal ?? (context.appliedPosition.value, hasQuorum() ? Moment(seconds: Moment.now.seconds - 1) : nil)
-            advance()
+            if goal == nil, !isFindingGoal { setGoal(currentAt: currentMoment) } else { advance() }
             scheduleInterval()
         }
     }
@@ -136,10 +174,15 @@ import ReplicationLog
         _ work: @escaping @Sendable (ArchiveWriter) throws(OperationFailure) -> Void
     ) {
         isWriting = true
-        queue.perform { [box] () throws(OperationFailure) -> History in
+        let changed: ServerEnvironment? = environment == described ? nil : environment
+        described = environment
+        let epoch: Epoch = context.directory.state.hardState.epoch
+        queue.perform { [box, awaited, mayUpgrade = standing().mayUpgrade] () throws(OperationFailure) -> History in
             guard let writer = box.writer else { throw OperationFailure("the archive is not open") }
+            if mayUpgrade { try writer.upgrade() }
+            if let changed { try writer.describe(changed, from: epoch) }
             try work(writer)
-            try writer.flush(currentAt: time)
+            try writer.flush(currentAt: time, awaited: awaited)
             return writer.history
         } done: { [self] result in
             isWriting = false
@@ -147,7 +190,8 @@ import ReplicationLog
             case .failure(let error): end(.failed(error.description))
             case .success(let written):
                 history = written
-                report?(.advanced(written.archiveEnd))
+                checkedAt = time ?? checkedAt
+                report?(.advanced(ArchiveEnd(position: written.end, time: written.endTime, checkedAt: checkedAt)))
                 if report != nil { next() }
             }
         }

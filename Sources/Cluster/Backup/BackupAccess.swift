@@ -12,22 +12,61 @@ import MariaDBConnector
 import NodeConfig
 import NodeCore
 import Restore
+import Synchronization
 import SystemIO
+
+/// What the master has just found in its history and on its server.
+struct Review: Sendable {
+    let bases: [History.Base]
+    let environment: ServerEnvironment
+    let contents: HistoryContents
+
+    /// The newest base backup's series, if it is not the server's.
+    let formerSeries: String?
+
+    init(_ history: History, _ environment: ServerEnvironment) throws(OperationFailure) {
+        bases = try history.bases()
+        self.environment = environment
+        let timely: [History.Base] = bases.filter { !$0.isFromFuture }.sorted { $0.time < $1.time }
+        let recorded: ServerEnvironment? = timely.last?.environment
+        contents = HistoryContents(
+            baseTimes: timely.map(\.time), lastDrill: history.lastDrill(),
+            isOutdated: recorded?.replaysLike(environment) == false)
+        formerSeries = recorded?.series == environment.series ? nil : recorded?.series
+    }
+}
+
+/// The reason why requests to the store have been repeated for a while.
+final class StoreTrouble: Sendable {
+    private static let toleratedSeconds: Int = 10
+
+    private let current: Mutex<(reason: String, since: ContinuousClock.Instant)?> = Mutex(nil)
+
+    func set(_ reason: String?) { current.withLock { held in held = reason.map { ($0, held?.since ?? .now) } } }
+
+    var reason: String? {
+        current.withLock(\.self).flatMap {
+            $0.since.duration(to: .now) > .seconds(Self.toleratedSeconds) ? $0.reason : nil
+        }
+    }
+}
 
 /// The settings and credentials with which blocking work reaches the node's database and repository.
 struct BackupAccess: Sendable {
     let settings: NodeSettings
     let dataDirectory: String
     private let target: DatabaseTarget?
+    private let trouble: StoreTrouble
 
-    @LoopActor init(_ context: NodeContext) {
+    @LoopActor init(_ context: NodeContext, _ trouble: StoreTrouble) {
         settings = context.settings
         dataDirectory = context.directory.path
         target = context.database.administratorTarget
+        self.trouble = trouble
     }
 
     var scratchDirectory: String { dataDirectory + "/backup.scratch" }
-    var serverProgram: String? { settings.database.serverProgramPath }
+    private var location: String { settings.backup.repository ?? "" }
 
     func connect() throws(OperationFailure) -> BlockingConnection {
         guard settings.database.mode == .private else { throw OperationFailure("backups need a private database") }
@@ -36,65 +75,86 @@ struct BackupAccess: Sendable {
             socket: socket, name: "the node's database", user: target.account.user, password: target.account.password)
     }
 
-    /// Returns the cluster's history. It is nil if no master has begun one.
-    func findHistory() throws(OperationFailure) -> History? {
+    /// Returns the cluster's repository, and the ID of its history. It is nil if no master has begun one.
+    func findRepository() throws(OperationFailure) -> (repository: Repository, history: String)? {
         guard let identity = try ArchiveIdentity(on: connect()) else { return nil }
-        return try History(owned(Repository(settings.backup), by: identity), id: identity.history)
+        return (try open(for: identity, founder: nil), identity.history)
     }
 
     /// On the master: returns the cluster's history, and begins it if it does not exist.
     ///
-    /// - Parameter replacing: the ID of a history that cannot be continued.
-    func openHistory(replacing: String?, committed: @Sendable () -> Position) throws(OperationFailure) -> History {
-        let database = try connect()
-        let stored = try ArchiveIdentity(on: database)
+    /// - Parameters:
+    ///   - replacing: the ID of a history that cannot be continued.
+    ///   - format: the format of a new repository.
+    func openHistory(replacing: String?, format: Repository.Format, committed: @Sendable () -> Position)
+        throws(OperationFailure) -> History
+    {
+        let database: BlockingConnection = try connect()
+        let stored: ArchiveIdentity? = try ArchiveIdentity(on: database)
         guard let newID = try? Digests.randomHex(16) else {
             throw OperationFailure("the system's random source is not readable")
         }
-        var identity = stored ?? ArchiveIdentity(clusterID: newID, history: History.makeID())
+        var identity: ArchiveIdentity = stored ?? ArchiveIdentity(clusterID: newID, history: History.makeID())
         if identity.history == replacing {
             identity = ArchiveIdentity(clusterID: identity.clusterID, history: History.makeID())
         }
         if identity != stored { try identity.store(on: database) }
-        let repository = try owned(
-            Repository(settings.backup, creatingFor: (settings.cluster.name, identity.clusterID)), by: identity)
-        if let history = try History(repository, id: identity.history) { return history }
+        let known: KnownLocation = KnownLocation(location, on: database)
+        let isKnown: Bool = try known.isRecorded()
+        let founder: Repository.Founder = Repository.Founder(
+            name: settings.cluster.name, id: identity.clusterID, format: format)
+        let repository: Repository = try open(for: identity, founder: isKnown ? nil : founder)
+        if !isKnown { try known.record() }
+        do throws(OperationFailure) {
+            if let history = try History(repository, id: identity.history) { return history }
+        } catch {
+            guard error.isLostObject else { throw error }
+            // The history has lost its beginning, and its other objects stay as they are.
+            identity = ArchiveIdentity(clusterID: identity.clusterID, history: History.makeID())
+            try identity.store(on: database)
+        }
         return try History(creating: identity.history, in: repository, after: committed())
     }
 
-    /// Applies the retention. Returns nil if the repository no longer has the history.
-    func review(_ history: History, mayExpire: Bool) throws(OperationFailure) -> HistoryContents? {
+    /// Lets the master create a repository in a location that has had one before.
+    func forgetLocation() throws(OperationFailure) { try KnownLocation(location, on: try connect()).forget() }
+
+    /// Returns nil if the repository no longer has the history.
+    func review(_ history: History) throws(OperationFailure) -> Review? {
+        try history.repository.requireHeader()
         guard try history.isStored() else { return nil }
-        // Opening the repository again reads its header, which every restore needs.
-        _ = try Repository(settings.backup)
-        if mayExpire, let keepMs = BackupSettings.milliseconds(in: settings.backup.keep) {
-            let cutoff: Moment = Moment(seconds: Moment.now.seconds - keepMs / 1000)
-            try history.expire(before: cutoff)
-            // An earlier history is deleted only when this one covers the whole period.
-            if try history.bases().first.map({ $0.time <= cutoff }) == true {
-                for other in try history.repository.histories() where other.id < history.id && other.endTime < cutoff {
-                    try other.remove()
-                }
-            }
-        }
-        return try history.contents()
+        return try Review(history, try environment())
     }
 
-    private func owned(_ repository: Repository, by identity: ArchiveIdentity) throws(OperationFailure) -> Repository {
+    func environment() throws(OperationFailure) -> ServerEnvironment {
+        try ServerEnvironment(of: try connect(), settings)
+    }
+
+    private func open(for identity: ArchiveIdentity, founder: Repository.Founder?) throws(OperationFailure)
+        -> Repository
+    {
+        let repository: Repository
+        do throws(OperationFailure) {
+            repository = try Repository(settings.backup, founder: founder, onTrouble: trouble.set)
+        } catch {
+            guard error.objectFault == .missing else { throw error }
+            throw OperationFailure(
+                "\(location) does not have this cluster's repository; check that it is mounted or reachable, "
+                    + "or begin an empty one there with ddbnode backup create --new-repository")
+        }
         guard repository.clusterID == identity.clusterID else {
             throw OperationFailure(
-                "\(repository.location) is another cluster's repository; set backup.repository to an empty directory or prefix"
-            )
+                "\(location) is another cluster's repository; set backup.repository to an empty directory or prefix")
         }
         return repository
     }
 
     /// Returns the beginning of the newest binlog file.
     func binlogStart() -> [UInt8] {
-        let numbers = ((try? FileIO.entryNames(in: dataDirectory + "/mariadb")) ?? []).filter {
+        let numbers: [String] = ((try? FileIO.entryNames(in: dataDirectory + "/mariadb")) ?? []).filter {
             Int($0.trimmingPrefix("binlog.")) != nil
         }
-        let descriptor = open(
+        let descriptor: Int32 = Glibc.open(
             "\(dataDirectory)/mariadb/\(numbers.max { ($0.count, $0) < ($1.count, $1) } ?? "")", O_RDONLY | O_CLOEXEC)
         defer { close(descriptor) }
         return (try? FileIO.read(descriptor, from: 0, count: 4096)) ?? []
@@ -103,10 +163,6 @@ struct BackupAccess: Sendable {
 
 extension History {
     var archiveEnd: ArchiveEnd { ArchiveEnd(position: end, time: endTime) }
-
-    func contents() throws(OperationFailure) -> HistoryContents {
-        HistoryContents(baseTimes: try baseTimes(), lastDrill: lastDrill())
-    }
 }
 
 extension DispatchQueue {

@@ -4,6 +4,7 @@ import BlockingClient
 import ClusterModel
 import Dispatch
 import EventLoop
+import NodeConfig
 import NodeCore
 import Restore
 import Synchronization
@@ -19,10 +20,14 @@ import SystemIO
         var status: BackupJobStatus { state.withLock(\.self) }
         var isDone: Bool { if case .running = status { false } else { true } }
 
+        /// The reply to the request that has started the job.
+        var receipt: AdminTable { AdminTable(["name", "value"], [["job", id]]) }
+
         func report(_ text: String) { state.withLock { if case .running = $0 { $0 = .running(progress: text) } } }
         func finish(_ result: BackupJobStatus) { state.withLock { $0 = result } }
     }
 
+    static let lostReason: String = "the job was lost in a restart or a change of master; run it again"
     private static let jobsMax: Int = 16
     private nonisolated static let throttledPauseMs: Int = 500
 
@@ -51,8 +56,7 @@ import SystemIO
     }
 
     func status(of id: String) -> BackupJobStatus {
-        jobs.first { $0.id == id }?.status
-            ?? .failed("the job was lost in a restart or a change of master; run it again")
+        jobs.first { $0.id == id }?.status ?? .failed(Self.lostReason)
     }
 
     private func run(
@@ -71,10 +75,11 @@ import SystemIO
         }
     }
 
-    func search(_ query: LogQuery, in history: History, job: Job) {
-        let search: LogSearch = LogSearch(query)
+    func search(_ query: LogQuery, in history: History, _ access: BackupAccess, job: Job) {
         job.report("searching the archive")
-        run(job, on: searches, done: { _ in }) { () throws(OperationFailure) in .done(try search.run(current: history))
+        run(job, on: searches, done: { _ in }) { () throws(OperationFailure) in
+            let database: BlockingConnection = try access.connect()
+            return .done(try LogSearch(query, transcode: database.transcoded).run(current: history))
         }
     }
 
@@ -87,11 +92,9 @@ import SystemIO
             guard let target = request.target else { throw OperationFailure("the request names no moment") }
             let live = try access.connect()
             try restore.check(on: live)
-            try history.writeState()
-            let plan = try RestorePlan(
-                history.repository, target: target, history: request.history, preferring: history.id)
+            let plan = try RestorePlan(current: history, RestorePlan.Request(target, history: request.history))
             let restored = try RestoredDatabase(
-                plan, work: access.scratchDirectory, program: access.serverProgram, progress: job.report)
+                plan, work: access.scratchDirectory, machine: access.settings.database, progress: job.report)
             let count = try restore.run(from: restored, to: live) { text in
                 job.report(text)
                 // These batches bypass flow control, so they make way while applications are throttled.
@@ -102,11 +105,17 @@ import SystemIO
     }
 
     func drill(
-        _ history: History, _ access: BackupAccess, done: @escaping @LoopActor @Sendable (OperationFailure?) -> Void
+        _ history: String, _ access: BackupAccess, job: Job,
+        done: @escaping @LoopActor @Sendable (OperationFailure?) -> Void
     ) {
-        run(Job(), on: restores, done: done) { () throws(OperationFailure) in
-            let plan = try RestorePlan(history.repository, target: .latest, history: history.id)
-            _ = try RestoredDatabase.drill(plan, work: access.scratchDirectory, program: access.serverProgram) { _ in }
+        run(job, on: restores, done: done) { () throws(OperationFailure) in
+            guard let repository = try access.findRepository()?.repository else {
+                throw OperationFailure("this node knows no repository yet")
+            }
+            let plan: RestorePlan = try RestorePlan(repository, RestorePlan.Request(.latest, history: history)) { _ in }
+            _ = try RestoredDatabase(
+                plan, work: access.scratchDirectory, machine: access.settings.database, progress: job.report
+            ).completeDrill()
             return .done(encodedRecords: [])
         }
     }

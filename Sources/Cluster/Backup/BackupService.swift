@@ -20,17 +20,30 @@ package import Telemetry
     var backupDuty: BackupConditions.Duty { get }
     var logHistory: LogHistory? { get }
     var nodeStatuses: [NodeStatus] { get }
+    /// The master that this slave follows.
+    var liveMaster: NodeID? { get }
+    /// Whether every member is known to read format 2 of the repository.
+    var allReadRepositoryFormat2: Bool { get }
+    /// Passes a request to another node. `done` receives the rows of its reply, or nil after any failure.
+    func send(_ request: BackupRequest, to node: NodeID, done: @escaping @LoopActor @Sendable ([[String?]]?) -> Void)
 }
 
 /// Performs the actions of a `BackupMachine`, and starts operators' jobs. It keeps the node's log until that is
 /// archived.
 @LoopActor package final class BackupService {
+    private static let finalFlushMsMax: Int = 2000
+    private static let jobWaitMsMax: Int = 30_000
+    private static let waitStepMs: Int = 20
+
     private let context: NodeContext
     private unowned let delegate: any BackupDelegate
     private let queue: DispatchQueue = DispatchQueue(label: "ddbnode.repository")
+    private let housekeeping: DispatchQueue = DispatchQueue(label: "ddbnode.housekeeping")
+    private let trouble: StoreTrouble = StoreTrouble()
     private let jobs: BackupJobs = BackupJobs()
     private var machine: BackupMachine = BackupMachine(now: .now)
-    private var archiver: Archiver?
+    /// The master's work on its history, and what it last found there.
+    private var archive: (archiver: Archiver, housekeeper: Housekeeper, review: Review)?
     /// The running base backup, and the job of the operator who has asked for it.
     private var base: (backup: BaseBackup, job: BackupJobs.Job?)?
     private var pin: RetentionPin?
@@ -39,13 +52,15 @@ package import Telemetry
         self.context = context
         self.delegate = delegate
         guard isConfigured else { return }
-        jobs.removeScratchFiles(BackupAccess(context))
+        _ = ServerEnvironment.systemTimeZone
+        jobs.removeScratchFiles(access)
         pin = context.replicationLog.retainLog { [unowned self] in machine.end?.position ?? .start }
     }
 
     private var settings: BackupSettings { context.settings.backup }
     private var isConfigured: Bool { settings.repository != nil && !context.isWitness }
     private var newHistoryMarker: String { context.directory.path + "/backup.new-history" }
+    private var access: BackupAccess { BackupAccess(context, trouble) }
 
     private var conditions: BackupConditions {
         func seconds(_ interval: String) -> Int? { BackupSettings.milliseconds(in: interval).map { $0 / 1000 } }
@@ -53,8 +68,9 @@ package import Telemetry
             duty: delegate.backupDuty, epoch: context.directory.state.hardState.epoch, nowMs: EventLoop.nowMs(),
             now: .now,
             intervals: BackupIntervals(
-                baseSeconds: seconds(settings.schedule), drillSeconds: seconds(settings.verifySchedule)),
-            hasRunningJob: jobs.hasRunningJob)
+                baseSeconds: seconds(settings.schedule), drillSeconds: seconds(settings.verifySchedule),
+                keepSeconds: seconds(settings.keep)),
+            hasRunningJob: jobs.hasRunningJob, storeTrouble: trouble.reason)
     }
 
     /// Call this once a second.
@@ -70,23 +86,53 @@ package import Telemetry
         if isConfigured { try TextFile.replace(newHistoryMarker, with: "") }
     }
 
+    /// The moment up to which this node knows all commits. Read it before the node begins to stop.
+    package var currentMoment: Moment? { archive?.archiver.currentMoment }
+
+    /// Archives the last transactions of a node that stops, unless the store is slow.
+    package func finish(currentAt time: Moment?, done: @escaping @LoopActor () -> Void) {
+        guard let archiver = archive?.archiver else { return done() }
+        archiver.flush(currentAt: time)
+
+        waitUntil(milliseconds: Self.finalFlushMsMax) { [self] in
+            archive == nil || archiver.isIdle
+        } then: { [self] _ in
+            perform([.stopArchiver])
+            done()
+        }
+    }
+
+    private func waitUntil(
+        milliseconds: Int, _ condition: @escaping @LoopActor () -> Bool, then done: @escaping @LoopActor (Bool) -> Void
+    ) {
+        guard !condition() else { return done(true) }
+        guard milliseconds > 0 else { return done(false) }
+        context.loop.after(milliseconds: Self.waitStepMs) { [self] in
+            waitUntil(milliseconds: milliseconds - Self.waitStepMs, condition, then: done)
+        }
+    }
+
     // MARK: Actions
 
     /// - Parameters:
     ///   - opened: the history that the repository's answer is about.
     ///   - job: the job that has asked for a base backup.
-    private func perform(_ actions: [BackupMachine.Action], opened: History? = nil, job: BackupJobs.Job? = nil) {
+    private func perform(
+        _ actions: [BackupMachine.Action], opened: (History, Review)? = nil, job: BackupJobs.Job? = nil
+    ) {
         for action in actions {
             switch action {
             case .send(let request): send(request)
-            case .startArchiver: if let opened { startArchiver(opened) }
+            case .startArchiver: if let (history, review) = opened { startArchiver(history, review) }
             case .stopArchiver:
-                archiver.take()?.stop()
+                archive?.housekeeper.cancel()
+                archive.take()?.archiver.stop()
                 base?.backup.stop()
-            case .takeBase: if let history = archiver?.history { takeBase(history, for: job) }
-            case .drill: if let history = archiver?.history { drill(history) }
+            case .takeBase: takeBase(for: job)
+            case .drill: drill()
+            case .tidy(let expires): tidy(expires: expires)
             case .reportFailure(let reason):
-                context.log.warning("the backup repository cannot be used", ["why": reason])
+                if !context.isStopping { context.log.warning("the backup repository cannot be used", ["why": reason]) }
             case .reportBrokenChain(let reason):
                 context.log.logAndAudit("the archive starts a new history", ["why": reason], as: .warning)
             }
@@ -94,55 +140,93 @@ package import Telemetry
     }
 
     private func send(_ request: BackupMachine.Request) {
-        let access: BackupAccess = BackupAccess(context)
+        let access: BackupAccess = access
         switch request {
-        case .readEnd(let toleratesFailure):
-            ask { () throws(OperationFailure) in
-                let history: History? = toleratesFailure ? try? access.findHistory() : try access.findHistory()
-                return .end(history?.archiveEnd)
+        case .readEnd(let toleratesFailure, let checksRepository):
+            askMasterForEnd { [self] reported in
+                if let reported, !checksRepository {
+                    return perform(machine.repositoryAnswered(.end(reported), conditions))
+                }
+                ask { () throws(OperationFailure) in
+                    do throws(OperationFailure) {
+                        guard let (repository, history) = try access.findRepository() else { return .end(nil) }
+                        if let reported { return .end(reported) }
+                        return .end(try History(repository, id: history)?.archiveEnd)
+                    } catch {
+                        guard toleratesFailure else { throw error }
+                        return .end(nil)
+                    }
+                }
             }
         case .readHistoryID:
             ask { () throws(OperationFailure) in .historyID(try ArchiveIdentity(on: access.connect())?.history) }
         case .open(let replacing): open(access, replacing: replacing)
-        case .review(let mayExpire):
-            guard let history = archiver?.history else { return ask { .failed("the archive is not open") } }
-            ask { () throws(OperationFailure) in
-                .reviewed(history: history.id, try access.review(history, mayExpire: mayExpire))
-            }
+        case .review: review(access)
+        }
+    }
+
+    /// The master's word costs no request to the store.
+    private func askMasterForEnd(_ done: @escaping @LoopActor @Sendable (ArchiveEnd?) -> Void) {
+        guard let master = delegate.liveMaster else { return done(nil) }
+        delegate.send(.archiveEnd, to: master) { rows in
+            let values: [String] = rows?.first?.compactMap(\.self) ?? []
+            guard values.count == 2, let seconds = UInt32(values[1]).map(Int.init) else { return done(nil) }
+            done(ArchiveEnd(position: Position(GTID(values[0])), time: Moment(seconds: seconds)))
         }
     }
 
     private func ask(_ work: @escaping @Sendable () throws(OperationFailure) -> BackupMachine.Answer) {
+        ask(work) { [self] answer in perform(machine.repositoryAnswered(answer, conditions)) }
+    }
+
+    private func ask<Value: Sendable>(
+        _ work: @escaping @Sendable () throws(OperationFailure) -> Value,
+        then use: @escaping @LoopActor @Sendable (Value) -> Void
+    ) {
         queue.perform(work) { [self] result in
             switch result {
-            case .success(let answer): perform(machine.repositoryAnswered(answer, conditions))
+            case .success(let value): use(value)
             case .failure(let failure): perform(machine.repositoryAnswered(.failed(failure.description), conditions))
             }
         }
     }
 
     private func open(_ access: BackupAccess, replacing: String?) {
-        queue.perform { [applied = context.appliedPosition] () throws(OperationFailure) -> (History, HistoryContents) in
-            let history: History = try access.openHistory(replacing: replacing) { applied.value }
-            return (history, try history.contents())
-        } done: { [self] result in
-            switch result {
-            case .failure(let failure): perform(machine.repositoryAnswered(.failed(failure.description), conditions))
-            case .success(let (history, contents)):
-                let isInLog: Bool =
-                    history.end <= context.appliedPosition.value
-                    && delegate.logHistory?.contradicts(history.end) != true
-                let answer: BackupMachine.Answer = .opened(
-                    history: history.id, history.archiveEnd, contents, isInLog: isInLog)
-                perform(machine.repositoryAnswered(answer, conditions), opened: history)
+        let format: Repository.Format = delegate.allReadRepositoryFormat2 ? .second : .first
+        ask { [applied = context.appliedPosition] () throws(OperationFailure) -> (History, Review) in
+            let history: History = try access.openHistory(replacing: replacing, format: format) { applied.value }
+            return (history, try Review(history, try access.environment()))
+        } then: { [self] history, review in
+            let isInLog: Bool =
+                history.end <= context.appliedPosition.value && delegate.logHistory?.contradicts(history.end) != true
+            // No server replays both series as their masters ran them.
+            let upgrade: String? = review.formerSeries.map {
+                "the master's MariaDB has changed from \($0) to \(review.environment.series ?? "-")"
             }
+            let answer: BackupMachine.Answer = .opened(
+                history: history.id, history.archiveEnd, review.contents,
+                obstacle: isInLog ? upgrade : "the cluster has lost transactions that are archived")
+            perform(machine.repositoryAnswered(answer, conditions), opened: (history, review))
         }
     }
 
-    private func startArchiver(_ history: History) {
+    private func review(_ access: BackupAccess) {
+        guard let archiver = archive?.archiver else { return ask { .failed("the archive is not open") } }
+        ask { [history = archiver.history] () throws(OperationFailure) in
+            try access.review(history)
+        } then: { [self] review in
+            if let review, archive?.archiver === archiver {
+                archiver.environment = review.environment
+                archive?.review = review
+            }
+            perform(machine.repositoryAnswered(.reviewed(history: archiver.history.id, review?.contents), conditions))
+        }
+    }
+
+    private func startArchiver(_ history: History, _ review: Review) {
         FileIO.removeIfPresent(newHistoryMarker)
-        archiver = Archiver(context, history) { [unowned self] in
-            delegate.backupDuty == .master
+        let archiver: Archiver = Archiver(context, access, history, review.environment) { [unowned self] in
+            Archiver.Standing(hasQuorum: delegate.backupDuty == .master, mayUpgrade: delegate.allReadRepositoryFormat2)
         } report: { [self] event in
             switch event {
             case .advanced(let end): machine.archiveAdvanced(to: end)
@@ -150,35 +234,64 @@ package import Telemetry
             case .gap: perform(machine.archiverFoundGap(conditions))
             }
         }
+        archive = (archiver, Housekeeper(), review)
     }
 
-    private func takeBase(_ history: History, for job: BackupJobs.Job?) {
-        let backup: BaseBackup = BaseBackup(context, history, nodes: delegate.nodeStatuses) { [self] result in
+    private func takeBase(for job: BackupJobs.Job?) {
+        guard let (archiver, _, review) = archive else { return }
+        let backup: BaseBackup = BaseBackup(context, archiver.history, review.environment, nodes: delegate.nodeStatuses)
+        { [self] result in
             base = nil
             switch result {
             case .failure(let failure):
-                context.log.warning("a base backup has failed", ["why": failure.description])
+                if !context.isStopping { context.log.warning("a base backup has failed", ["why": failure.description]) }
                 job?.finish(.failed(failure.description))
                 machine.baseEnded(error: failure.description, conditions)
             case .success(let position):
                 context.log.logAndAudit("a base backup is complete", ["position": "\(position)"])
-                job?.finish(.done([CreatedBase(position: "\(position)", history: history.id)]))
+                job?.finish(.done([CreatedBase(position: "\(position)", history: archiver.history.id)]))
+                archiver.awaited = .now
                 machine.baseEnded(error: nil, conditions)
             }
         }
         base = (backup, job)
     }
 
-    private func drill(_ history: History) {
-        jobs.drill(history, BackupAccess(context)) { [self] failure in
-            machine.drillEnded(error: failure?.description, conditions)
-            audit("drill", failure)
+    private func drill() {
+        guard let history = archive?.archiver.history else { return }
+        let ended: @LoopActor @Sendable (String?) -> Void = { [self] error in
+            machine.drillEnded(history: history.id, error: error, conditions)
+            audit("drill", error)
+        }
+        let slaves: [NodeID] = delegate.nodeStatuses.filter { $0.role == .slave && $0.state.isReplicating }.map(\.id)
+        SlaveDrill(context.loop, history: history.id, slaves: slaves.shuffled()) { [self] in
+            delegate.send($0, to: $1, done: $2)
+        } done: { [self] outcome in
+            switch outcome {
+            case .ended(let error): ended(error)
+            case .noSlave: jobs.drill(history.id, access, job: BackupJobs.Job()) { ended($0?.description) }
+            }
+        }.askNextSlave()
+    }
+
+    private func tidy(expires: Bool) {
+        guard let (archiver, housekeeper, review) = archive else { return }
+        let keepMs: Int? = expires ? BackupSettings.milliseconds(in: settings.keep) : nil
+        housekeeping.perform { [history = archiver.history] () throws(OperationFailure) -> String? in
+            try housekeeper.compact(history)
+            guard let keepMs else { return nil }
+            return try housekeeper.expire(
+                history, bases: review.bases, before: Moment(seconds: Moment.now.seconds - keepMs / 1000))
+        } done: { [self] result in
+            switch result {
+            case .success(let refusal): machine.tidyingEnded(refusal == nil ? .done : .deletionRefused)
+            case .failure(let failure): machine.tidyingEnded(.failed(failure.description))
+            }
         }
     }
 
-    private func audit(_ job: String, _ failure: OperationFailure?) {
-        context.log.logAndAudit(
-            "a backup job has ended", ["job": job, "result": failure?.description ?? "it has succeeded"])
+    private func audit(_ job: String, _ error: String?) {
+        context.log.logAndAudit("a backup job has ended", ["job": job, "result": error ?? "it has succeeded"])
     }
 
     // MARK: Commands
@@ -188,45 +301,81 @@ package import Telemetry
             throw ReplyError(
                 .badRequest, "this node has no backups; set backup.repository on all nodes, and restart them")
         }
-        let request: BackupRequest = BackupRequest(action, message: message) { Moment($0) }
-        if case .status(let id) = request { return jobs.status(of: id).table }
-        guard conditions.isMaster else { throw ReplyError(.notMaster, "only the master runs backup jobs") }
-        if archiver == nil, let error = machine.error { throw ReplyError(.notReady, error) }
-        let job: BackupJobs.Job = try jobs.add()
-        // A restore by time needs the archive to cover the current second too.
-        let needed: ArchiveEnd = ArchiveEnd(
-            position: context.appliedPosition.value, time: action == .restoreTable ? .now : Moment(seconds: .min))
-        start(request, job, onceArchived: needed, attemptsLeft: 300)
-        return AdminTable(["name", "value"], [["job", job.id]])
+        switch BackupRequest(action, message: message, parseTime: { Moment($0) }) {
+        case .status(let id): return jobs.status(of: id).table
+        case .archiveEnd:
+            guard archive != nil, let end = machine.end else {
+                throw ReplyError(.notReady, "this node does not archive now")
+            }
+            return AdminTable(["position", "time"], [["\(end.position)", "\(end.checkedAt.seconds)"]])
+        case .drill(let history):
+            let job: BackupJobs.Job = try jobs.add()
+            jobs.drill(history, access, job: job) { [self] in audit("drill", $0?.description) }
+            return job.receipt
+        case .create(let isNewRepository):
+            return try start(needsCurrentSecond: false, isNewRepository: isNewRepository) { [self] job, _ in
+                requestBase(for: job)
+            }
+        case .search(let query):
+            return try start(needsCurrentSecond: false) { [self] job, history in
+                jobs.search(query, in: history, access, job: job)
+            }
+        case .restoreTable(let restore):
+            return try start(needsCurrentSecond: true) { [self] job, history in
+                jobs.restoreTable(restore, history, access, context.writeGate, job: job) { [self] in
+                    audit("restore-table", $0?.description)
+                }
+            }
+        }
     }
 
     /// A job sees everything that was committed before it was requested.
     private func start(
-        _ request: BackupRequest, _ job: BackupJobs.Job, onceArchived needed: ArchiveEnd, attemptsLeft: Int
+        needsCurrentSecond: Bool, isNewRepository: Bool = false,
+        _ work: @escaping @LoopActor (BackupJobs.Job, History) -> Void
+    ) throws(ReplyError) -> AdminTable {
+        guard conditions.isMaster else { throw ReplyError(.notMaster, "only the master runs backup jobs") }
+        if archive == nil, let error = machine.error, !isNewRepository { throw ReplyError(.notReady, error) }
+        let job: BackupJobs.Job = try jobs.add()
+        if isNewRepository {
+            queue.perform { [access] () throws(OperationFailure) in
+                try access.forgetLocation()
+            } done: { [self] _ in
+                machine.retryRequested()
+            }
+        }
+        let time: Moment = needsCurrentSecond ? .now : Moment(seconds: .min)
+        job.report("waiting for the archive")
+        context.findLastCommit { [self] position in
+            start(job, onceArchived: ArchiveEnd(position: position ?? context.appliedPosition.value, time: time), work)
+        }
+        return job.receipt
+    }
+
+    private func start(
+        _ job: BackupJobs.Job, onceArchived needed: ArchiveEnd,
+        _ work: @escaping @LoopActor (BackupJobs.Job, History) -> Void
     ) {
-        guard let history = archiver?.history, history.end >= needed.position, history.endTime >= needed.time,
-            base == nil || request != .create
-        else {
-            guard attemptsLeft > 0 else {
-                return job.finish(.failed(machine.error ?? "the archive has not caught up in 30 s"))
+        waitUntil(milliseconds: Self.jobWaitMsMax) { [self] in
+            guard let archiver = archive?.archiver else { return false }
+            archiver.awaited = max(needed.time, archiver.awaited ?? needed.time)
+            return archiver.covers(needed)
+        } then: { [self] isCovered in
+            guard isCovered, let history = archive?.archiver.history else {
+                return job.finish(
+                    .failed(
+                        machine.error ?? trouble.reason
+                            ?? "the archive has not caught up in \(Self.jobWaitMsMax / 1000) s"))
             }
-            job.report(
-                base.map { "waiting for a running base backup: \($0.backup.progress)" } ?? "waiting for the archive")
-            let left: Int = attemptsLeft - (base == nil ? 1 : 0)
-            context.loop.after(milliseconds: 100) { [self] in
-                start(request, job, onceArchived: needed, attemptsLeft: left)
-            }
-            return
+            work(job, history)
         }
-        switch request {
-        case .create: perform(machine.baseRequested(), job: job)
-        case .search(let query): jobs.search(query, in: history, job: job)
-        case .restoreTable(let restore):
-            jobs.restoreTable(restore, history, BackupAccess(context), context.writeGate, job: job) { [self] in
-                audit("restore-table", $0)
-            }
-        case .status: break
-        }
+    }
+
+    private func requestBase(for job: BackupJobs.Job) {
+        guard archive != nil else { return job.finish(.failed(machine.error ?? BackupMachine.interruptedBaseReason)) }
+        guard let base else { return perform(machine.baseRequested(), job: job) }
+        job.report("waiting for a running base backup: \(base.backup.progress)")
+        context.loop.after(milliseconds: 100) { [self] in requestBase(for: job) }
     }
 
     // MARK: Reports
@@ -236,8 +385,8 @@ package import Telemetry
     package var times: BackupTimes? {
         guard isReporting else { return nil }
         var times: BackupTimes = BackupTimes()
-        times.firstRestorableMs = (machine.schedule.firstBase?.seconds ?? 0) * 1000
-        times.lastRestorableMs = (machine.lastRestorable?.seconds ?? 0) * 1000
+        times.firstRestorableMs = (machine.restorable?.lowerBound.seconds ?? 0) * 1000
+        times.lastRestorableMs = (machine.restorable?.upperBound.seconds ?? 0) * 1000
         times.lastDrillMs = (machine.schedule.lastDrill?.seconds ?? 0) * 1000
         times.isChainBroken = machine.isChainBroken
         times.isDrillOverdue = machine.schedule.isDrillOverdue(conditions.intervals, at: .now)
@@ -251,9 +400,9 @@ package import Telemetry
         guard isReporting else { return [] }
         return [
             StatusField("backup.history", machine.history ?? "-"),
-            StatusField("backup.archived", archiver?.history.end.description ?? "-"),
-            StatusField("backup.first_restorable", machine.schedule.firstBase?.text ?? "-"),
-            StatusField("backup.last_restorable", machine.lastRestorable?.text ?? "-"),
+            StatusField("backup.archived", archive?.archiver.history.end.description ?? "-"),
+            StatusField("backup.first_restorable", machine.restorable?.lowerBound.text ?? "-"),
+            StatusField("backup.last_restorable", machine.restorable?.upperBound.text ?? "-"),
             StatusField("backup.last_drill", machine.schedule.lastDrill?.text ?? "-"),
         ]
     }

@@ -5,7 +5,6 @@ import ClusterModel
 import Dispatch
 import EventLoop
 import MariaDBServer
-import NodeConfig
 import NodeCore
 import Snapshots
 
@@ -13,17 +12,19 @@ import Snapshots
 @LoopActor final class BaseBackup {
     private let context: NodeContext
     private let history: History
+    private let environment: ServerEnvironment
     private var donors: [NodeStatus]
     private var fetch: SnapshotFetch?
     private var done: (@LoopActor (Result<Position, OperationFailure>) -> Void)?
 
     /// Slaves are asked first, the most advanced one before the others.
     init(
-        _ context: NodeContext, _ history: History, nodes: [NodeStatus],
+        _ context: NodeContext, _ history: History, _ environment: ServerEnvironment, nodes: [NodeStatus],
         done: @escaping @LoopActor (Result<Position, OperationFailure>) -> Void
     ) {
         self.context = context
         self.history = history
+        self.environment = environment
         self.done = done
         let slaves = nodes.filter { $0.role == .slave && $0.state.isReplicating }.sorted {
             $0.appliedPosition > $1.appliedPosition
@@ -46,9 +47,8 @@ import Snapshots
         guard !donors.isEmpty, case let donor = donors.removeFirst(), let address = NodeAddress(donor.address) else {
             return done.take()?(.failure(OperationFailure(reason))) ?? ()
         }
-        let options = Dictionary(context.settings.database.options.map { ($0.name, $0.value) }) { $1 }
-        fetch = SnapshotFetch(context, from: donor, at: address, floor: history.start) { [history] in
-            BaseReceiver(history, serverOptions: options, onEvent: $0)
+        fetch = SnapshotFetch(context, from: donor, at: address, floor: history.start) { [history, environment] in
+            BaseReceiver(history, environment, onEvent: $0)
         } over: { [self] outcome in
             switch outcome {
             case .ready(let position, _): done.take()?(.success(position))
@@ -64,16 +64,16 @@ import Snapshots
 /// Stores a snapshot's pieces on its own queue, which alone uses its state.
 private final class BaseReceiver: SnapshotReceiver, @unchecked Sendable {
     private let queue: DispatchQueue = DispatchQueue(label: "ddbnode.base-backup")
-    private let serverOptions: [String: String]
+    private let environment: ServerEnvironment
     private let onEvent: @Sendable (SnapshotRestore.Event) -> Void
     private var writer: BaseWriter?
 
     init(
-        _ history: History, serverOptions: [String: String],
+        _ history: History, _ environment: ServerEnvironment,
         onEvent: @escaping @Sendable (SnapshotRestore.Event) -> Void
     ) {
         writer = BaseWriter(history)
-        self.serverOptions = serverOptions
+        self.environment = environment
         self.onEvent = onEvent
     }
 
@@ -89,7 +89,7 @@ private final class BaseReceiver: SnapshotReceiver, @unchecked Sendable {
 
     func finish(_ summary: SnapshotSummary) {
         run { [self] writer throws(OperationFailure) in
-            try writer.finish(at: summary.position, digest: summary.digest, serverOptions: serverOptions)
+            try writer.finish(at: summary.position, digest: summary.digest, environment: environment)
             self.writer = nil
             return .ready(summary.position)
         }

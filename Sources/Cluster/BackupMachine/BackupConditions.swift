@@ -18,15 +18,21 @@ package struct BackupConditions: Sendable {
     package let intervals: BackupIntervals
     /// Whether an operator's job is running, which may read any object.
     let hasRunningJob: Bool
+    /// The reason why requests to the store have been repeated for a while.
+    let storeTrouble: String?
 
     /// - Parameter nowMs: the time of a monotonic clock.
-    package init(duty: Duty, epoch: Epoch, nowMs: Int, now: Moment, intervals: BackupIntervals, hasRunningJob: Bool) {
+    package init(
+        duty: Duty, epoch: Epoch, nowMs: Int, now: Moment, intervals: BackupIntervals, hasRunningJob: Bool,
+        storeTrouble: String?
+    ) {
         self.duty = duty
         self.epoch = epoch
         self.nowMs = nowMs
         self.now = now
         self.intervals = intervals
         self.hasRunningJob = hasRunningJob
+        self.storeTrouble = storeTrouble
     }
 
     package var isMaster: Bool { duty == .master || duty == .pausedMaster }
@@ -37,10 +43,13 @@ package struct BackupConditions: Sendable {
 package struct ArchiveEnd: Equatable, Sendable {
     package let position: Position
     package let time: Moment
+    /// The master has found the position unchanged at this time. The store learns that only with the next mark.
+    package let checkedAt: Moment
 
-    package init(position: Position, time: Moment) {
+    package init(position: Position, time: Moment, checkedAt: Moment? = nil) {
         self.position = position
         self.time = time
+        self.checkedAt = checkedAt ?? time
     }
 }
 
@@ -48,8 +57,11 @@ package struct ArchiveEnd: Equatable, Sendable {
 package struct HistoryContents: Equatable, Sendable {
     let baseTimes: [Moment]
     let lastDrill: Moment?
+    /// Whether the master's environment has changed since the newest base backup.
+    let isOutdated: Bool
 
-    package init(baseTimes: [Moment], lastDrill: Moment?) {
+    package init(baseTimes: [Moment], lastDrill: Moment?, isOutdated: Bool = false) {
+        self.isOutdated = isOutdated
         self.baseTimes = baseTimes
         self.lastDrill = lastDrill
     }

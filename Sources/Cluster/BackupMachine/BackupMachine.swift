@@ -1,6 +1,6 @@
 package import ClusterModel
 
-/// Decides when a node archives, takes a base backup, applies the retention and runs a drill, and judges the result.
+/// Decides when a node archives, takes a base backup, tidies the repository and runs a drill, and judges the result.
 ///
 ///     observing ─► opening ◄────► archiving
 ///         └─► leavingHistory ─┘
@@ -18,22 +18,23 @@ package struct BackupMachine: Sendable {
     }
 
     package enum Request: Equatable, Sendable {
-        /// Find the end of the archive. The first attempt tolerates a failure, because the master may be initializing.
-        case readEnd(toleratesFailure: Bool)
+        /// Find the end of the archive, from the master if it answers, and check that this node can open the repository.
+        /// The first attempt tolerates a failure, because the master may be initializing.
+        case readEnd(toleratesFailure: Bool, checksRepository: Bool)
         /// Read the ID of the cluster's history from the database.
         case readHistoryID
         /// Open the cluster's history, or begin one. `replacing` names one that cannot be continued.
         case open(replacing: String?)
-        /// Check that the history is still stored, and apply the retention if that is allowed.
-        case review(mayExpire: Bool)
+        /// Check that the history is still stored, and read its contents.
+        case review
     }
 
     package enum Answer: Equatable, Sendable {
         /// The value is nil if no master has begun a history.
         case end(ArchiveEnd?)
         case historyID(String?)
-        /// `isInLog` says whether the cluster has every archived transaction.
-        case opened(history: String, ArchiveEnd, HistoryContents, isInLog: Bool)
+        /// `obstacle` is the reason why the history cannot be continued.
+        case opened(history: String, ArchiveEnd, HistoryContents, obstacle: String?)
         /// The contents are nil if the repository no longer has the history.
         case reviewed(history: String, HistoryContents?)
         case failed(String)
@@ -50,6 +51,8 @@ package struct BackupMachine: Sendable {
         case takeBase
         /// Call `drillEnded` with the result.
         case drill
+        /// Compact the log, perhaps apply the retention, and call `tidyingEnded` with the result.
+        case tidy(expires: Bool)
         case reportFailure(String)
         case reportBrokenChain(String)
     }
@@ -62,9 +65,13 @@ package struct BackupMachine: Sendable {
 
     package static let interruptedBaseReason: String =
         "the base backup was interrupted by a change of master or of the repository's state"
-    private static let retryMs: Int = 2000
     private static let reviewIntervalMs: Int = 30_000
+    /// Stores charge for requests, so an idle cluster looks at its repository only this often.
+    private static let idleReviewIntervalMs: Int = 3_600_000
     private static let staleSeconds: Int = 30
+    /// An idle master marks the archive once a minute.
+    private static let stalledSeconds: Int = 75
+    private static let stalledRetryMs: Int = 5000
 
     package private(set) var state: State = .observing(stalledAt: nil)
     package private(set) var schedule: BackupSchedule = BackupSchedule()
@@ -78,6 +85,12 @@ package struct BackupMachine: Sendable {
     private var masterEpoch: Epoch?
     private var request: RequestState = .none
     private var nextRequestMs: Int = 0
+    private var retryBackoff: Backoff = Backoff(initialMs: 2000, maxMs: 16_000)
+    /// Whether the history has been reviewed since it was opened or got a base backup.
+    private var isSettled: Bool = false
+    /// On the master, the time of the next review if there are writes. On a slave, that of its next look at the repository.
+    private var nextCheckMs: Int = 0
+    private var tidying: TidySchedule = TidySchedule()
     /// A drill outlasts a change of master.
     private var isDrilling: Bool = false
     /// The last time at which this node was archiving, or had no reason to.
@@ -102,6 +115,7 @@ package struct BackupMachine: Sendable {
             state = !conditions.isMaster ? .observing(stalledAt: nil) : wasPromotedByForce ? .leavingHistory : .opening
             schedule = BackupSchedule()
             nextRequestMs = 0
+            nextCheckMs = 0
             error = nil
             broken = nil
         }
@@ -115,6 +129,10 @@ package struct BackupMachine: Sendable {
         if !isDrilling, schedule.isDrillDue(conditions.intervals, at: conditions.now) {
             isDrilling = true
             actions.append(.drill)
+        }
+        // A running restore may be reading the oldest objects, and a running base backup has no manifest yet.
+        if let tidy = tidying.ticked(mayExpire: !isDrilling && !conditions.hasRunningJob && !isTakingBase) {
+            actions.append(tidy)
         }
         return actions
     }
@@ -134,14 +152,17 @@ package struct BackupMachine: Sendable {
             state = .opening
             nextRequestMs = 0
             return history.map { breakChain($0, "this node was promoted by force") } ?? []
-        case .opened(let history, _, _, isInLog: false):
-            return breakChain(history, "the cluster has lost transactions that are archived")
-        case .opened(let history, let found, let contents, isInLog: true):
+        case .opened(let history, _, _, let obstacle?): return breakChain(history, obstacle)
+        case .opened(let history, let found, let contents, nil):
             state = .archiving(history: history, isTakingBase: false)
             end = found
             schedule.firstBase = contents.baseTimes.first
             schedule.lastBase = contents.baseTimes.last
             schedule.lastDrill = contents.lastDrill
+            schedule.isOutdated = contents.isOutdated
+            tidying.historyOpened()
+            isSettled = false
+            scheduleReview(conditions)
             return [.startArchiver]
         case .reviewed(let reviewed, let contents):
             guard reviewed == history else { return [] }
@@ -149,11 +170,27 @@ package struct BackupMachine: Sendable {
                 return stopArchiving(conditions) + breakChain(reviewed, "the repository no longer has this history")
             }
             adopt(contents)
+            tidying.historyReviewed()
+            retryBackoff.reset()
+            scheduleReview(conditions)
             return []
         }
     }
 
-    package mutating func archiveAdvanced(to end: ArchiveEnd) { if history != nil { self.end = end } }
+    package mutating func archiveAdvanced(to end: ArchiveEnd) {
+        guard history != nil else { return }
+        if end.position != self.end?.position {
+            tidying.segmentWritten()
+            retryBackoff.reset()
+            nextRequestMs = min(nextRequestMs, nextCheckMs)
+        }
+        self.end = end
+    }
+
+    package mutating func tidyingEnded(_ outcome: TidySchedule.Outcome) { tidying.ended(outcome) }
+
+    /// An operator has removed the cause of a failure.
+    package mutating func retryRequested() { nextRequestMs = 0 }
 
     package mutating func archiverFailed(_ reason: String, _ conditions: BackupConditions) -> [Action] {
         history == nil ? [] : stopArchiving(conditions) + fail(reason, conditions)
@@ -178,32 +215,49 @@ package struct BackupMachine: Sendable {
         guard error == nil else { return }
         broken = nil
         nextRequestMs = 0
+        isSettled = false
     }
 
-    package mutating func drillEnded(error: String?, _ conditions: BackupConditions) {
+    package mutating func drillEnded(history drilled: String, error: String?, _ conditions: BackupConditions) {
         isDrilling = false
+        guard drilled == history else { return }
         schedule.drillEnded(error: error, at: conditions.now)
+        // A review notices an operator's successful drill.
+        if error != nil { nextRequestMs = min(nextRequestMs, nextCheckMs) }
     }
 
     // MARK: Decisions
 
     private func dueRequest(_ conditions: BackupConditions) -> Request? {
         switch state {
-        case .observing: conditions.duty == .slave ? .readEnd(toleratesFailure: nextRequestMs == 0) : nil
+        case .observing:
+            conditions.duty == .slave
+                ? .readEnd(toleratesFailure: nextRequestMs == 0, checksRepository: conditions.nowMs >= nextCheckMs)
+                : nil
         case .leavingHistory: conditions.duty == .master ? .readHistoryID : nil
         case .opening: conditions.duty == .master ? .open(replacing: broken?.history) : nil
-        // A running restore may be reading the oldest objects, and a running base backup has no manifest yet.
-        case .archiving(_, let isTakingBase):
-            .review(mayExpire: !isDrilling && !conditions.hasRunningJob && !isTakingBase)
+        case .archiving: .review
         }
+    }
+
+    private mutating func scheduleReview(_ conditions: BackupConditions) {
+        let idleMs: Int = min(
+            Self.idleReviewIntervalMs,
+            max(Self.reviewIntervalMs, (conditions.intervals.keepSeconds ?? .max / 1000) * 1000 / 2))
+        nextCheckMs = conditions.nowMs + Self.reviewIntervalMs
+        nextRequestMs = isSettled && healthProblem(conditions) == nil ? conditions.nowMs + idleMs : nextCheckMs
+        isSettled = true
     }
 
     /// A master without backup settings cannot report a stalled archive itself, so its slaves do.
     private mutating func observe(_ found: ArchiveEnd?, _ conditions: BackupConditions) {
         end = found ?? end
-        let isStalled: Bool = found.map { conditions.now.seconds - $0.time.seconds > 2 * Self.staleSeconds } ?? false
+        let isStalled: Bool = found.map { conditions.now.seconds - $0.time.seconds > Self.stalledSeconds } ?? false
         state = .observing(stalledAt: isStalled ? found?.time : nil)
-        if found == nil || isStalled { nextRequestMs = conditions.nowMs + Self.retryMs }
+        if found == nil { return nextRequestMs = conditions.nowMs + retryBackoff.next() }
+        retryBackoff.reset()
+        if isStalled { nextRequestMs = conditions.nowMs + Self.stalledRetryMs }
+        if conditions.nowMs >= nextCheckMs { nextCheckMs = conditions.nowMs + Self.idleReviewIntervalMs }
     }
 
     /// Notices drills and deletions by others.
@@ -213,7 +267,10 @@ package struct BackupMachine: Sendable {
         }
         // The listing may be older than a base backup that has ended since.
         let isCurrent: Bool = contents.baseTimes.last.map { $0.seconds + 1 >= schedule.lastBase?.seconds ?? 0 } ?? true
-        if !isTakingBase, isCurrent { schedule.lastBase = contents.baseTimes.last }
+        if !isTakingBase, isCurrent {
+            schedule.lastBase = contents.baseTimes.last
+            schedule.isOutdated = contents.isOutdated
+        }
         schedule.firstBase = contents.baseTimes.first
     }
 
@@ -226,7 +283,7 @@ package struct BackupMachine: Sendable {
 
     private mutating func fail(_ reason: String, _ conditions: BackupConditions) -> [Action] {
         defer { error = reason }
-        nextRequestMs = conditions.nowMs + Self.retryMs
+        nextRequestMs = conditions.nowMs + retryBackoff.next()
         return reason == error ? [] : [.reportFailure(reason)]
     }
 
@@ -240,10 +297,15 @@ package struct BackupMachine: Sendable {
     // MARK: Reports
 
     package var isChainBroken: Bool { broken != nil }
-    package var lastRestorable: Moment? { schedule.lastBase.map { max($0, end?.time ?? $0) } }
+
+    /// The moments that the store alone lets a restore reach.
+    package var restorable: ClosedRange<Moment>? {
+        guard let first = schedule.firstBase, let last = end?.time, first <= last else { return nil }
+        return first...last
+    }
 
     package func healthProblem(_ conditions: BackupConditions) -> String? {
-        if let error { return "Backups do not work: \(error)." }
+        if let reason = error ?? conditions.storeTrouble { return "Backups do not work: \(reason)." }
         if case .observing(let stalledAt?) = state {
             return
                 "The archive is complete only up to \(stalledAt.text); check that the master has the same backup settings."
@@ -254,15 +316,21 @@ package struct BackupMachine: Sendable {
         }
         if let reason = schedule.baseError { return "The last base backup has failed: \(reason)." }
         if let reason = schedule.drillError { return "The last restore drill has failed: \(reason)." }
-        let time: Moment = history == nil ? lastArchiving : end?.time ?? lastArchiving
+        if case .failed(let reason) = tidying.outcome {
+            return "Old backups cannot be compacted or deleted: \(reason)."
+        }
+        let time: Moment = history == nil ? lastArchiving : end?.checkedAt ?? lastArchiving
         guard conditions.now.seconds - time.seconds > Self.staleSeconds else { return nil }
         guard history != nil else { return "Nothing is archived, because the repository does not answer." }
         return "The archive is complete only up to \(time.text)."
     }
 
     package var summary: String {
-        guard let first = schedule.firstBase, let last = lastRestorable else { return "There is no base backup yet." }
-        return "Backups can restore \(first.text) to \(last.text). "
+        guard let restorable else {
+            return schedule.firstBase == nil ? "There is no base backup yet." : "The first base backup is complete."
+        }
+        return "Backups can restore \(restorable.lowerBound.text) to \(restorable.upperBound.text). "
             + (schedule.lastDrill.map { "The last drill was at \($0.text)." } ?? "No drill has run yet.")
+            + (tidying.outcome == .deletionRefused ? " The store does not let expired backups be deleted yet." : "")
     }
 }

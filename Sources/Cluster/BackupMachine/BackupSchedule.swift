@@ -4,8 +4,10 @@ package import ClusterModel
 package struct BackupIntervals: Sendable {
     let baseSeconds: Int?
     let drillSeconds: Int?
+    let keepSeconds: Int?
 
-    package init(baseSeconds: Int?, drillSeconds: Int?) {
+    package init(baseSeconds: Int?, drillSeconds: Int?, keepSeconds: Int?) {
+        self.keepSeconds = keepSeconds
         self.baseSeconds = baseSeconds
         self.drillSeconds = drillSeconds
     }
@@ -15,9 +17,13 @@ package struct BackupIntervals: Sendable {
 package struct BackupSchedule: Sendable {
     private static let retrySecondsMax: Int = 3600
 
-    package internal(set) var firstBase: Moment?
+    var firstBase: Moment?
     var lastBase: Moment?
     package internal(set) var lastDrill: Moment?
+    /// Whether the master's environment has changed since the newest base backup.
+    var isOutdated: Bool = false
+    /// A new base backup may mend what a drill has found.
+    private var isRepairDue: Bool = false
     private(set) var baseError: String?
     private(set) var drillError: String?
     private var baseBackoff: Backoff = Backoff(initialMs: 2000, maxMs: retrySecondsMax * 1000)
@@ -28,14 +34,14 @@ package struct BackupSchedule: Sendable {
     func isBaseDue(_ intervals: BackupIntervals, at now: Moment) -> Bool {
         // A time far in the future comes from a wrong clock, and must not postpone backups.
         guard now.seconds >= baseRetryAt || baseRetryAt - now.seconds > Self.retrySecondsMax else { return false }
-        guard baseError == nil, let lastBase else { return true }
+        guard baseError == nil, !isOutdated, !isRepairDue, let lastBase else { return true }
         return intervals.baseSeconds.map { abs(now.seconds - lastBase.seconds) >= $0 } ?? false
     }
 
-    /// The first drill follows the first base backup after a tenth of the interval.
+    /// The first drill follows the first base backup at once.
     private func drillDeadline(_ intervals: BackupIntervals) -> (due: Int, interval: Int)? {
         guard let interval = intervals.drillSeconds, let firstBase else { return nil }
-        return (lastDrill.map { $0.seconds + interval } ?? firstBase.seconds + interval / 10, interval)
+        return (lastDrill.map { $0.seconds + interval } ?? firstBase.seconds, interval)
     }
 
     func isDrillDue(_ intervals: BackupIntervals, at now: Moment) -> Bool {
@@ -52,6 +58,8 @@ package struct BackupSchedule: Sendable {
         baseError = error
         guard error == nil else { return baseRetryAt = now.seconds + baseBackoff.next() / 1000 }
         baseBackoff.reset()
+        isOutdated = false
+        isRepairDue = false
         baseRetryAt = now.seconds
         drillRetryAt = 0
         firstBase = firstBase ?? now
@@ -59,6 +67,7 @@ package struct BackupSchedule: Sendable {
     }
 
     mutating func drillEnded(error: String?, at now: Moment) {
+        isRepairDue = error != nil && drillError == nil
         drillError = error
         drillRetryAt = error == nil ? 0 : now.seconds + Self.retrySecondsMax
         if error == nil { lastDrill = now }

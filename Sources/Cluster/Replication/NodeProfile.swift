@@ -13,10 +13,12 @@ package struct ProtocolVersion: Comparable, Hashable, Sendable {
     package static let initial: ProtocolVersion = ProtocolVersion(1)
     /// Release 0.2.0 adds the `profile` frame.
     package static let withProfiles: ProtocolVersion = ProtocolVersion(2)
+    /// Release 0.3.0 reads format 2 of the backup repository. Its frames are those of version 2.
+    package static let withRepositoryFormat2: ProtocolVersion = ProtocolVersion(3)
 
     /// The range that this release speaks.
     package static let oldestSupported: ProtocolVersion = initial
-    package static let newestSupported: ProtocolVersion = withProfiles
+    package static let newestSupported: ProtocolVersion = withRepositoryFormat2
 
     package static func < (a: ProtocolVersion, b: ProtocolVersion) -> Bool { a.number < b.number }
 }

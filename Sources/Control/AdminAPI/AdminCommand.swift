@@ -68,7 +68,7 @@ package enum AdminCommand: Equatable, Sendable {
         switch self {
         case .status, .nodes, .events, .digests, .sessions, .settings, .overview, .history, .inspect, .listTokens: nil
         case .importing(let action, _): action == .status ? nil : "import \(action.rawValue)"
-        case .backup(let action, _): action == .status ? nil : "backup \(action.rawValue)"
+        case .backup(let action, _): action == .status || action == .archiveEnd ? nil : "backup \(action.rawValue)"
         case .createToken(let seconds): "token create \(seconds)"
         case .revokeToken(let id): "token revoke \(id)"
         case .redeemToken(let request): "join with token \(request.tokenID)"

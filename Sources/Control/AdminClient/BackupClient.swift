@@ -33,8 +33,8 @@ package struct BackupClient {
         }
     }
 
-    package func create() throws(CommandFailure) {
-        for base in try run(.create, for: CreatedBase.self) {
+    package func create(isNewRepository: Bool) throws(CommandFailure) {
+        for base in try run(.create(isNewRepository: isNewRepository), for: CreatedBase.self) {
             terminal.result(
                 ["The base backup at \(base.position) is complete."],
                 json: .object([("position", .text(base.position)), ("history", .text(base.history))]))

@@ -16,6 +16,8 @@ package struct JoinGrant: Equatable, Sendable {
     /// The settings that all nodes share, by key, each as JSON.
     package let settings: [String: String]
     package let databaseOptions: [String: String]
+    /// The contents of the files that settings name, by key.
+    package var files: [String: [UInt8]] = [:]
 
     package init(
         issuerProof: String, secret: [UInt8], master: NodeAddress, memberAddresses: [String], unixTimeMs: Int,
@@ -43,7 +45,8 @@ package struct JoinGrant: Equatable, Sendable {
         ]
         return AdminTable(
             ["name", "value"],
-            fixed + settings.map { ["setting." + $0, $1] } + databaseOptions.map { ["option." + $0, $1] })
+            fixed + settings.map { ["setting." + $0, $1] } + databaseOptions.map { ["option." + $0, $1] }
+                + files.map { ["file." + $0, Digests.base64($1)] })
     }
 
     /// Returns nil if a required row is missing. Unknown rows are ignored.
@@ -70,5 +73,6 @@ package struct JoinGrant: Equatable, Sendable {
         databaseVersion = values["database.version"] ?? "-"
         settings = group("setting.")
         databaseOptions = group("option.")
+        files = group("file.").compactMapValues { Digests.decodedBase64($0) }
     }
 }

@@ -6,6 +6,7 @@ import Digests
 import Glibc
 package import JoinTokens
 import Maintenance
+import NodeConfig
 import NodeLogging
 import Replication
 import SystemIO
@@ -45,7 +46,9 @@ package struct ClusterJoiner {
         where !installation.isWitness || key != "authentication" {
             configuration.set(key, json: json)
         }
-        try installation.write(configuration, secret: grant.secret)
+        let settings: NodeSettings = try installation.write(
+            configuration, secret: grant.secret, files: installation.isWitness ? [:] : grant.files)
+        installation.warnAboutRepository(settings.backup, terminal)
         let cluster = try installation.start(terminal)
         let outcome = cluster.map {
             ["This machine is node \($0.reportedBy) of the cluster \($0.name).", ""] + StatusScreen.lines($0)

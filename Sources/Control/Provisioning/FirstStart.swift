@@ -63,17 +63,19 @@ package struct FirstStart: Sendable {
         }
     }
 
-    static func record(_ accounts: InitialAccounts, in data: String) throws(SystemError) {
+    static func record(_ accounts: InitialAccounts?, in data: String) throws(SystemError) {
         try FileIO.createDirectories(data, mode: 0o700)
-        try TextFile.replace(data + "/" + StartFiles.firstStart, with: accounts.statements.map { $0 + "\n" }.joined())
+        try TextFile.replace(
+            data + "/" + StartFiles.firstStart, with: (accounts?.statements ?? []).map { $0 + "\n" }.joined())
     }
 
     /// Blocks until the work is done. Returns an error message or nil.
     package func run() -> String? {
         do throws(SystemError) {
             var finished = try TextFile.read(progressPath)?.split(separator: "\0").map(String.init) ?? []
+            // Restored data has been through the scripts already.
             let names =
-                FileIO.exists(scriptsDirectory)
+                FileIO.exists(scriptsDirectory) && !FileIO.exists(data + "/" + StartFiles.restored)
                 ? try FileIO.entryNames(in: scriptsDirectory).filter { !$0.hasPrefix(".") }.sorted() : []
             for path in [statementsPath] + names.map({ scriptsDirectory + "/" + $0 }) where !finished.contains(path) {
                 guard let command = Self.command(for: path) else {

@@ -1,4 +1,5 @@
 import AdminClient
+import BackupRepository
 package import ClusterModel
 import Console
 import DataDirectory
@@ -15,6 +16,8 @@ import Telemetry
 package struct Installation {
     package static let defaultConfigPath: String = "/etc/ddbnode/node.json"
     package static let defaultDataPath: String = "/var/lib/ddbnode"
+    /// The files of a data directory that a repeated command writes again.
+    static let seededFiles: [String] = [StartFiles.firstStart, IssuedTokens.fileName]
     private static let masterPort: UInt16 = 3306
 
     package let address: NodeAddress
@@ -24,6 +27,8 @@ package struct Installation {
     package var mysqlListen: String?, mysqlMasterListen: String?, httpListen: String?
     package var memoryBytes: Int?
     package var isWitness: Bool = false, replacesFiles: Bool = false, startsService: Bool = true
+    /// The value of `database.program`.
+    package var serverProgram: String?
     private let bindHost: String
 
     package init(address: NodeAddress, configPath: String, dataPath: String) {
@@ -33,7 +38,7 @@ package struct Installation {
         bindHost = LocalNetwork.bindHost(for: address)
     }
 
-    static func absolute(_ path: String) -> String {
+    package static func absolute(_ path: String) -> String {
         let directory = getcwd(nil, 0)
         defer { free(directory) }
         let whole = path.hasPrefix("/") ? path : (directory.map { String(cString: $0) } ?? "") + "/" + path
@@ -66,9 +71,13 @@ package struct Installation {
     // MARK: Checks
 
     /// Changes nothing. Returns the installed MariaDB's version, or nil on a witness.
-    func check(_ terminal: Terminal) throws(CommandFailure) -> String? {
-        let kept = ["lost+found", StartFiles.firstStart, IssuedTokens.fileName]
-        guard ((try? FileIO.entryNames(in: dataPath)) ?? []).allSatisfy(kept.contains) else {
+    ///
+    /// - Parameter others: the names of further files that the data directory may have.
+    func check(_ terminal: Terminal, allowing others: [String] = []) throws(CommandFailure) -> String? {
+        guard
+            ((try? FileIO.entryNames(in: dataPath)) ?? []).allSatisfy(
+                (["lost+found"] + Self.seededFiles + others).contains)
+        else {
             throw CommandFailure(
                 "the data directory \(dataPath) is not empty, and nothing was changed; stop its node and empty it, or give another with --data"
             )
@@ -87,7 +96,7 @@ package struct Installation {
                 .usage)
         }
         guard !isWitness else { return nil }
-        let programs: MariaDBPrograms = MariaDBPrograms(server: nil)
+        let programs: MariaDBPrograms = MariaDBPrograms(server: serverProgram)
         guard let version = programs.serverVersion() else {
             throw CommandFailure(
                 "mariadbd is missing or does not run; install it: apt-get install mariadb-server-core mariadb-client mariadb-backup"
@@ -137,6 +146,7 @@ package struct Installation {
         text.set("cluster.name", cluster)
         text.set("cluster.secretFile", companionPath("secret"))
         guard !isWitness else { return text }
+        if let serverProgram { text.set("database.program", serverProgram) }
         var disk = statvfs()
         var path = dataPath
         while statvfs(path, &disk) != 0, path != "/" { path = TextFile.parentDirectory(of: path) }
@@ -148,32 +158,47 @@ package struct Installation {
 
     /// Writes the configuration last, so that the command can be repeated after a failure.
     ///
-    /// - Parameter seed: writes the initial files of the data directory.
-    func write(_ configuration: ConfigurationText, secret: [UInt8], seed: () throws -> Void = {}) throws(CommandFailure)
-    {
+    /// - Parameters:
+    ///   - files: the contents of the files that backup settings name, by key. The node gets its own copies.
+    ///   - seed: writes the initial files of the data directory.
+    /// - Returns: the settings as the node will read them.
+    @discardableResult func write(
+        _ given: ConfigurationText, secret: [UInt8], files: [String: [UInt8]] = [:], seed: () throws -> Void = {}
+    ) throws(CommandFailure) -> NodeSettings {
+        var configuration: ConfigurationText = given
         let owner = SystemService.owner
         do {
             try FileIO.createDirectories(TextFile.parentDirectory(of: configPath), mode: 0o755)
             try FileIO.createDirectories(dataPath, mode: 0o700)
-            let seeded = [StartFiles.firstStart, IssuedTokens.fileName].map { dataPath + "/" + $0 }
+            let seeded = Self.seededFiles.map { dataPath + "/" + $0 }
             seeded.forEach(FileIO.removeIfPresent)
             try seed()
             // The reader of a secret file drops one line ending.
             try replace(
                 companionPath("secret"), with: secret + Array((secret.last == 0x0D ? "\r\n" : "\n").utf8), mode: 0o600)
+            var copies: [String] = []
+            for (key, _, name) in BackupSettings.fileKeys {
+                guard let contents = files[key] else { continue }
+                try replace(companionPath(name), with: contents, mode: 0o600)
+                configuration.set(key, companionPath(name))
+                copies.append(companionPath(name))
+            }
             let bytes = Array(configuration.text.utf8)
-            _ = try NodeSettings.load(
+            let settings: NodeSettings = try NodeSettings.load(
                 bytes: bytes, source: configPath, isOpenToOthers: false, flags: CommandLineFlags()
             ).get()
-            for path in [dataPath, companionPath("secret")] + seeded.filter(FileIO.exists) {
+            for path in [dataPath, companionPath("secret")] + copies + seeded.filter(FileIO.exists) {
                 if let owner, chown(path, owner.user, owner.group) != 0 { throw SystemError("chown \(path)") }
             }
             guard chmod(dataPath, 0o700) == 0 else { throw SystemError("chmod \(dataPath)") }
             try replace(configPath, with: bytes, mode: 0o640)
             if let owner, chown(configPath, 0, owner.group) != 0 { throw SystemError("chown \(configPath)") }
             if SystemService.isAvailable, [configPath, dataPath].allSatisfy(SystemService.canUse) {
-                try SystemService.configure(config: configPath, data: dataPath)
+                try SystemService.configure(
+                    config: configPath, data: dataPath,
+                    repository: settings.backup.isInBucket ? nil : settings.backup.repository)
             }
+            return settings
         } catch let error as SystemError where error.code == EACCES || error.code == EPERM {
             throw CommandFailure("\(error); run the command as root, or choose your own paths with --config and --data")
         } catch let problems as ConfigProblems {
@@ -181,6 +206,30 @@ package struct Installation {
         } catch {
             throw CommandFailure(
                 "the node's files can't be written: \((error as? IssuedTokens.Failure)?.reason ?? "\(error)")")
+        }
+    }
+
+    /// Names what would keep the service from archiving.
+    func warnAboutRepository(_ backup: BackupSettings, _ terminal: Terminal) {
+        guard let location = backup.repository, !isWitness else { return }
+        guard !backup.isInBucket else {
+            if backup.secretKeyFile == nil {
+                terminal.warn(
+                    "the configuration has no keys for \(location), so the node needs them in its environment (systemctl edit ddbnode)"
+                )
+            }
+            return
+        }
+        var header: stat = stat()
+        if stat(location + "/" + repositoryHeaderName, &header) != 0 {
+            terminal.warn("the backup repository \(location) is not on this machine; mount it")
+        } else if let owner = SystemService.owner, header.st_uid != owner.user {
+            terminal.warn(
+                "the backup repository belongs to another user; give \(SystemService.userName) the same ID on all machines, and run chown -R \(SystemService.userName): \(shellWord(location))"
+            )
+        } else if SystemService.isAvailable, !SystemService.canUse(location) {
+            terminal.warn(
+                "add \(location) to ReadWritePaths with systemctl edit ddbnode, if the service's sandbox can reach it")
         }
     }
 
@@ -241,7 +290,8 @@ package struct Installation {
             ? "systemd does not run the service ddbnode here, so start the node yourself:" : "Start the node with:"
         return [
             reason, "",
-            "  " + (isService ? "systemctl enable --now ddbnode" : "\(asUser)ddbnode --config \(configPath)"),
+            "  "
+                + (isService ? "systemctl enable --now ddbnode" : "\(asUser)ddbnode --config \(shellWord(configPath))"),
         ]
     }
 
@@ -251,4 +301,10 @@ package struct Installation {
             ("mysql", .text(sqlAddress?.description)),
         ]
     }
+}
+
+/// Quotes a word of a command that is printed for the operator to run.
+package func shellWord(_ text: String) -> String {
+    guard text.wholeMatch(of: /[A-Za-z0-9_\/.:@+=,-]+/) == nil else { return text }
+    return "'" + text.unicodeScalars.map { $0 == "'" ? "'\\''" : String($0) }.joined() + "'"
 }

@@ -30,7 +30,14 @@ package enum SystemService {
     }
 
     /// Points the unit at paths other than its defaults.
-    static func configure(config: String, data: String) throws(SystemError) {
+    static func configure(config: String, data: String, repository: String?) throws(SystemError) {
+        let backupDropIn: String = dropInDirectory + "/backup.conf"
+        if let repository, canUse(repository) {
+            try FileIO.createDirectories(dropInDirectory, mode: 0o755)
+            // The dash lets the node start while a share is missing.
+            try TextFile.replace(backupDropIn, with: "[Service]\nReadWritePaths=-\(repository)\n")
+            chmod(backupDropIn, 0o644)
+        }
         let dropIn = dropInDirectory + "/paths.conf"
         if config == Installation.defaultConfigPath, data == Installation.defaultDataPath {
             FileIO.removeIfPresent(dropIn)

@@ -1,4 +1,6 @@
 import CMariaDB
+import ClusterModel
+import Digests
 import LocalDatabase
 
 /// A blocking connection to a database server. One thread uses it at a time.
@@ -158,6 +160,16 @@ package final class BlockingConnection: @unchecked Sendable {
 
     package func variables() throws(OperationFailure) -> [String: String] {
         try textDictionary("SHOW GLOBAL VARIABLES")
+    }
+
+    /// Lets the server convert text to UTF-8. Text in a character set that it does not know stays as it is.
+    package func transcoded(_ text: [UInt8], collationID: UInt16) throws(OperationFailure) -> [UInt8] {
+        let charset: String = try textValue(
+            "SELECT CHARACTER_SET_NAME FROM information_schema.COLLATION_CHARACTER_SET_APPLICABILITY WHERE ID = \(collationID)"
+        )
+        guard !charset.isEmpty, !charset.hasPrefix("utf8"), charset != "binary" else { return text }
+        let source: String = "CONVERT(x'\(Digests.hex(text))' USING \(Quoting.identifier(charset)))"
+        return try rows("SELECT CAST(CONVERT(\(source) USING utf8mb4) AS BINARY)").first?.first.flatMap(\.self) ?? text
     }
 
     // MARK: The binlog

@@ -27,7 +27,7 @@ package final class RowLoader: Sendable {
 
     /// - Parameter progress: receives the number of rows that have been read so far.
     package func copy(
-        _ table: Table, from source: BlockingConnection, into name: String,
+        _ table: Table, from source: BlockingConnection, into name: String, where condition: String = "TRUE",
         progress: (Int) throws(OperationFailure) -> Void
     )
         throws(OperationFailure)
@@ -42,7 +42,7 @@ package final class RowLoader: Sendable {
         let literals = columns.map(\.literal)
         let query =
             "SELECT \(expressions.joined(separator: ",")) FROM \(table.quotedName)"
-            + (table.period.isEmpty ? "" : " FOR SYSTEM_TIME ALL")
+            + (table.period.isEmpty ? "" : " FOR SYSTEM_TIME ALL") + " WHERE \(condition)"
         var statement = head
         var rowCount = 0
         try source.forEachRow(query) { values throws(OperationFailure) in

@@ -18,7 +18,8 @@ package enum OptionCheck {
         let help: PipeEnd = try System.attempt("open", "/dev/null", PipeEnd.nullDevice)
         let options: [String] = ServerSetting.arguments(for: settings) + ["--datadir=\(directory)", "--verbose", "--help"]
         let server: ServerProcess = try ServerProcess(
-            MariaDBPrograms(server: program), options, in: directory, output: help.descriptor, log: log)
+            MariaDBPrograms(server: program), options, secretsOf: settings, secretsFile: directory + "/secrets.cnf", in: directory,
+            output: help.descriptor, log: log)
         help.close()
         guard let end = server.child.finish(untilMs: MonotonicClock.nowMs() + timeoutMs) else {
             throw .system(trying: "wait for", path: program ?? "mariadbd", code: ETIMEDOUT)

@@ -1,3 +1,5 @@
+import ClusterModel
+
 /// A mariadbd option that the operator adds, passed as `--name=value`.
 package struct ServerSetting: Sendable, Equatable {
     /// The name without leading dashes, such as `innodb-buffer-pool-size`.
@@ -26,8 +28,11 @@ package struct ServerSetting: Sendable, Equatable {
         Arguments.characterSetDefaults(for: settings) + settings.flatMap(\.arguments)
     }
 
-    /// The setting on mariadbd's command line.
+    var isSecret: Bool { isSecretOption(name, value: value) }
+
+    /// The setting on mariadbd's command line. `ServerProcess` passes a secret one in a file instead.
     var arguments: [String] {
+        guard !isSecret else { return [] }
         let isOff = ["OFF", "FALSE", "0"].contains(value.uppercased())
         if Self.valuelessOptions.contains(normalizedName) { return isOff ? [] : ["--\(name)"] }
         // With these prefixes, mariadbd treats every value except 0 as true.

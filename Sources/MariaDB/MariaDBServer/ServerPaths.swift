@@ -28,6 +28,7 @@ struct ServerPaths {
     let snapshotLockFile: String
     let lockFile: String
     let accountScriptFile: String
+    let secretOptionsFile: String
     let certificateFile: String
     let trustedCAsFile: String
     let secureFileDirectory: String
@@ -56,6 +57,7 @@ struct ServerPaths {
         logFile = directory + "/mariadb.log"
         lockFile = directory + "/mariadb.lock"
         accountScriptFile = directory + "/mariadb.accounts.sql"
+        secretOptionsFile = directory + "/mariadb.secrets.cnf"
         certificateFile = directory + "/mariadb.certificate.pem"
         trustedCAsFile = directory + "/mariadb.authorities.pem"
         secureFileDirectory = directory + "/files"

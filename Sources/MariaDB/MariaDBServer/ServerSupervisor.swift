@@ -78,9 +78,11 @@ struct ServerSupervisor {
         // The server has read these files by the time it accepts connections.
         let secrets = [paths.accountScriptFile, paths.certificateFile, paths.trustedCAsFile]
         // Also remove the socket of a killed server, which would make the server appear to be running.
-        defer { for path in secrets + [paths.socket] { unlink(path) } }
+        defer { for path in secrets + [paths.socket, paths.secretOptionsFile] { unlink(path) } }
         unlink(paths.socket)
-        let server: ServerProcess = try ServerProcess(MariaDBPrograms(server: options.program), arguments, in: paths.dataDirectory, log: log)
+        let server: ServerProcess = try ServerProcess(
+            MariaDBPrograms(server: options.program), arguments, secretsOf: options.operatorSettings, secretsFile: paths.secretOptionsFile,
+            in: paths.dataDirectory, log: log)
         let child: ChildProcess = server.child
         onEvent(.starting(pid: child.pid))
         switch server.waitUntilReady(socket: paths.socket, stop: stopRequest, silenceMs: options.startTimeoutMs) {

@@ -121,7 +121,7 @@ package struct AdoptedFiles {
     {
         let options: [String] = ["--skip-grant-tables", "--innodb-buffer-pool-size=128M", "--max-allowed-packet=1G"]
         let server: ScratchServer = try OperationFailure.catching { () throws(MariaDBServerError) in
-            try ScratchServer(programs, datadir: datadir, settings: settings, options: options)
+            try ScratchServer(programs, datadir: datadir, work: savedDirectory, settings: settings, options: options)
         }
         defer { try? server.stop() }
         return try body(server)

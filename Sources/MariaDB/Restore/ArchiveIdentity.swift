@@ -3,8 +3,6 @@ import ClusterModel
 
 /// The replicated row that tells every node which repository and history are its cluster's.
 package struct ArchiveIdentity: Equatable, Sendable {
-    private static let missingTableNumber: UInt32 = 1146
-
     package let clusterID: String
     package let history: String
 
@@ -15,15 +13,10 @@ package struct ArchiveIdentity: Equatable, Sendable {
 
     /// Returns nil if the cluster has never had a repository.
     package init?(on database: BlockingConnection) throws(OperationFailure) {
-        do throws(OperationFailure) {
-            guard let row = try database.textRows("SELECT cluster_id, history FROM ddbnode.backup").first else {
-                return nil
-            }
-            self.init(clusterID: row[0], history: row[1])
-        } catch {
-            guard error.number == Self.missingTableNumber else { throw error }
+        guard let row = try database.textRowsIfPresent("SELECT cluster_id, history FROM ddbnode.backup").first else {
             return nil
         }
+        self.init(clusterID: row[0], history: row[1])
     }
 
     package func store(on database: BlockingConnection) throws(OperationFailure) {
@@ -31,5 +24,35 @@ package struct ArchiveIdentity: Equatable, Sendable {
             "CREATE TABLE IF NOT EXISTS ddbnode.backup (id INT PRIMARY KEY, cluster_id VARCHAR(64) NOT NULL, history VARCHAR(64) NOT NULL) ENGINE=InnoDB",
             "REPLACE INTO ddbnode.backup VALUES (1, \(Quoting.stringLiteral(clusterID)), \(Quoting.stringLiteral(history)))"
         )
+    }
+
+    static func forget(on database: BlockingConnection) throws(OperationFailure) {
+        try database.run("DROP TABLE IF EXISTS ddbnode.backup, ddbnode.backup_locations")
+    }
+}
+
+/// The replicated record that the cluster has had its repository at a location. If such a location is empty, a share is
+/// not mounted or a bucket is not reached.
+package struct KnownLocation {
+    private let key: String
+    private let database: BlockingConnection
+
+    package init(_ location: String, on database: BlockingConnection) {
+        key = "SHA2(\(Quoting.stringLiteral(location.split(separator: "/").joined(separator: "/"))), 256)"
+        self.database = database
+    }
+
+    package func isRecorded() throws(OperationFailure) -> Bool {
+        try !database.textRowsIfPresent("SELECT 1 FROM ddbnode.backup_locations WHERE hash = \(key)").isEmpty
+    }
+
+    package func record() throws(OperationFailure) {
+        try database.run(
+            "CREATE TABLE IF NOT EXISTS ddbnode.backup_locations (hash CHAR(64) CHARACTER SET ascii PRIMARY KEY) ENGINE=InnoDB",
+            "REPLACE INTO ddbnode.backup_locations VALUES (\(key))")
+    }
+
+    package func forget() throws(OperationFailure) {
+        _ = try database.textRowsIfPresent("DELETE FROM ddbnode.backup_locations WHERE hash = \(key)")
     }
 }

@@ -7,100 +7,137 @@ import Glibc
 import SystemIO
 
 /// Replays archived transactions through the server's own replication thread, by giving them to it as its relay log.
+///
+/// It restarts the server wherever the master's environment or a cluster setting changed.
 final class ArchiveReplay {
-    private static let bufferBytes: Int = 4 << 20
+    typealias Launcher = (ServerEnvironment) throws(OperationFailure) -> ReplayServer
+
     /// The relay log is applied and emptied at this size.
     private static let roundBytes: Int = 256 << 20
+    /// The names in the table map of `ddbnode.settings`, and their offset.
+    private static let settingsTable: [UInt8] = Array("\u{7}ddbnode\0\u{8}settings\0".utf8)
+    private static let tableNameOffset: Int = EventHeader.byteCount + 8
 
-    private let server: BlockingConnection
-    private let work: String
-    private let progress: (String) -> Void
-    private var head: [UInt8] = []
-    private var buffer: [UInt8] = []
-    private var splitter: RowStatementSplitter = RowStatementSplitter()
-    /// The last event that was read. It waits here, because the splitter needs the type of the next one.
-    private var heldEvent: [UInt8] = []
-    private var fileBytes: Int = 0
+    private(set) var server: ReplayServer
+    /// The environment of the last transaction that was replayed.
+    private(set) var environment: ServerEnvironment
+    private(set) var reached: Position
     /// The time of the last transaction that was replayed.
     private(set) var time: Moment?
+    private let plan: RestorePlan
+    private let work: String
+    private let launch: Launcher
+    private let progress: (String) -> Void
+    private let meter: RestoreProgress = RestoreProgress("replaying the archive")
+    private var transactionCount: Int
+    private var relayLog: RelayFile
+    /// The ID of `environment`, and that of the next transaction's.
+    private var environmentID: String?, nextEnvironmentID: String?
+    private var changesSettings: Bool = false
 
-    private var relayPath: String { work + "/archive" }
-
-    init(_ server: BlockingConnection, work: String, progress: @escaping (String) -> Void) {
-        self.server = server
+    init(_ plan: RestorePlan, work: String, progress: @escaping (String) -> Void, launch: @escaping Launcher)
+        throws(OperationFailure)
+    {
+        self.plan = plan
         self.work = work
         self.progress = progress
+        self.launch = launch
+        environment = plan.base.environment
+        reached = plan.base.position
+        transactionCount = plan.estimatedTransactionCount
+        relayLog = RelayFile(path: work + "/archive")
+        server = try launch(environment)
+        try prepareServer()
     }
 
-    /// Returns the position that was reached.
-    func run(_ plan: RestorePlan) throws(OperationFailure) -> Position {
-        var reader = ArchiveReader(plan.history, after: plan.base.position)
-        var reached = plan.base.position
-        try server.run("RESET SLAVE ALL", "SET GLOBAL gtid_slave_pos='\(reached.gtid?.description ?? "")'")
-        // A base backup has no rows of MEMORY tables, so changes to them may find none.
-        let memoryTables = try Table.all(on: server).filter { $0.engine == "MEMORY" }
-        if !memoryTables.isEmpty { try server.run("SET GLOBAL slave_exec_mode=IDEMPOTENT") }
-        guard !plan.isComplete(at: reached) else { return reached }
-        do throws(OperationFailure) {
-            _ = try reader.read { item throws(OperationFailure) in
-                switch item {
-                case .format(let event): head = [0xFE, 0x62, 0x69, 0x6E] + event
-                case .begin(let gtid, let committed):
-                    guard try plan.includes(gtid, committed: committed) else { return false }
-                    time = committed
-                case .event(let event):
-                    try forwardHeldEvent(before: EventHeader(event)?.type)
-                    heldEvent += event
-                case .end(let gtid):
-                    try forwardHeldEvent(before: nil)
-                    reached = Position(gtid)
-                    if fileBytes >= Self.roundBytes { try apply(upTo: reached) }
-                }
-                return true
-            }
-        } catch {
+    func run() throws(OperationFailure) {
+        guard !plan.isComplete(at: reached) else { return }
+        var reader: ArchiveReader = ArchiveReader(plan.history, after: plan.base.position)
+        do throws(OperationFailure) { _ = try reader.read(handle) } catch {
             // Damage after the target does not matter.
-            guard plan.isComplete(at: reached), time != nil else { throw error }
+            guard error.isLostObject, plan.isComplete(at: reached) else { throw error }
         }
-        try apply(upTo: reached)
-        return reached
+        transactionCount = Int(reached.sequence - plan.base.position.sequence)
+        try apply()
     }
 
-    private func forwardHeldEvent(before next: EventType?) throws(OperationFailure) {
-        heldEvent.withUnsafeBytes { splitter.forward($0, nextType: { next }, Digests.crc32) { buffer += $0 } }
-        heldEvent.removeAll(keepingCapacity: true)
-        if buffer.count >= Self.bufferBytes { try writeBuffer() }
-    }
-
-    private func writeBuffer() throws(OperationFailure) {
-        do throws(SystemError) {
-            try FileIO.write(fileBytes == 0 ? head + buffer : buffer, toFile: relayPath, appending: fileBytes > 0)
-        } catch {
-            throw OperationFailure("the relay log cannot be written: \(error)")
+    private func handle(_ item: ArchiveReader.Item) throws(OperationFailure) -> Bool {
+        switch item {
+        case .format(let event):
+            relayLog.head = [0xFE, 0x62, 0x69, 0x6E] + event
+            progress("reading the archive after \(reached)")
+        case .environment(let id): nextEnvironmentID = id
+        case .begin(let gtid, let committed):
+            guard try plan.includes(gtid, committed: committed) else { return false }
+            if let id = nextEnvironmentID.take(), id != environmentID { try changeEnvironment(to: id) }
+            time = committed
+        case .event(let event):
+            let type: EventType? = EventHeader(event)?.type
+            if type == .tableMap, event.dropFirst(Self.tableNameOffset).starts(with: Self.settingsTable) {
+                changesSettings = true
+            }
+            try relayLog.append(event, type: type)
+        case .end(let gtid):
+            try relayLog.endTransaction()
+            reached = Position(gtid)
+            if changesSettings || relayLog.bytes >= Self.roundBytes { try apply() }
+            if changesSettings, try server.connect().replaySettings() != server.clusterSettings { try restartServer() }
+            changesSettings = false
         }
-        fileBytes += buffer.count
-        buffer.removeAll(keepingCapacity: true)
+        return true
     }
 
-    private func apply(upTo goal: Position) throws(OperationFailure) {
-        guard fileBytes + buffer.count > 0 else { return }
-        try writeBuffer()
+    private func changeEnvironment(to id: String) throws(OperationFailure) {
+        var next: ServerEnvironment = try plan.history.environment(id)
+        let running: String = ServerEnvironment.series(ofVersion: try server.connect().version)
+        guard next.series == environment.series || next.series == running else {
+            throw OperationFailure(
+                "the transactions after \(reached) come from MariaDB \(next.series ?? "-"); restore from a later base backup, or --to-gtid \(reached)"
+            )
+        }
+        // The log itself says where cluster settings change.
+        next.clusterSettings = environment.clusterSettings
+        let needsRestart: Bool = !next.replaysLike(environment)
+        if needsRestart { try apply() }
+        environment = next
+        environmentID = id
+        if needsRestart { try restartServer() }
+    }
+
+    private func restartServer() throws(OperationFailure) {
+        try server.stop()
+        server = try launch(environment)
+        try prepareServer()
+    }
+
+    private func prepareServer() throws(OperationFailure) {
+        let connection: BlockingConnection = try server.connect()
+        try connection.run("RESET SLAVE ALL", "SET GLOBAL gtid_slave_pos='\(reached.gtid?.description ?? "")'")
+        // MEMORY tables are empty after a start, so changes to them may find no row.
+        if try Table.all(on: connection).contains(where: { $0.engine == "MEMORY" }) {
+            try connection.run("SET GLOBAL slave_exec_mode=IDEMPOTENT")
+        }
+    }
+
+    private func apply() throws(OperationFailure) {
+        guard relayLog.bytes > 0 else { return }
         try requireFreeSpace(in: work)
+        let connection: BlockingConnection = try server.connect()
         // The server creates two relay logs, and the archive replaces the closed one. The host is never contacted,
         // because only the SQL thread starts.
-        try server.run("CHANGE MASTER TO MASTER_HOST='archive.invalid', MASTER_USE_GTID=no", "FLUSH LOCAL RELAY LOGS")
-        let first = ((try? FileIO.entryNames(in: work)) ?? []).filter { $0.hasPrefix("relay.0") }.min() ?? ""
-        guard rename(relayPath, work + "/" + first) == 0 else {
-            throw OperationFailure("\(SystemError("rename to " + first))")
-        }
-        try server.run(
+        try connection.run(
+            "CHANGE MASTER TO MASTER_HOST='archive.invalid', MASTER_USE_GTID=no", "FLUSH LOCAL RELAY LOGS")
+        let first: String = ((try? FileIO.entryNames(in: work)) ?? []).filter { $0.hasPrefix("relay.0") }.min() ?? ""
+        try relayLog.move(to: work + "/" + first)
+        try connection.run(
             "CHANGE MASTER TO RELAY_LOG_FILE=\(Quoting.stringLiteral(first)), RELAY_LOG_POS=4", "START SLAVE SQL_THREAD"
         )
-        while try server.textValue("SELECT MASTER_GTID_WAIT('\(goal)', 1)") != "0" {
-            let applied = try server.textValue("SELECT @@gtid_slave_pos")
-            progress("replaying \(applied) of \(goal)")
+        while try connection.textValue("SELECT MASTER_GTID_WAIT('\(reached)', 1)") != "0" {
+            let applied: String = try connection.textValue("SELECT @@gtid_slave_pos")
+            let done: Int = Int(clamping: GTID(applied)?.sequence ?? 0) - Int(clamping: plan.base.position.sequence)
+            progress(meter.text(done: done, of: transactionCount))
             // These are Slave_SQL_Running and Last_SQL_Errno.
-            guard let row = try server.textRows("SHOW SLAVE STATUS").first, row.count > 36 else {
+            guard let row = try connection.textRows("SHOW SLAVE STATUS").first, row.count > 36 else {
                 throw OperationFailure("the replay has stopped")
             }
             guard row[11] == "Yes" else {
@@ -108,7 +145,56 @@ final class ArchiveReplay {
             }
             try requireFreeSpace(in: work)
         }
-        try server.run("STOP SLAVE", "RESET SLAVE ALL")
+        try connection.run("STOP SLAVE", "RESET SLAVE ALL")
+    }
+}
+
+/// A relay log that is being written.
+private struct RelayFile {
+    private static let bufferBytes: Int = 4 << 20
+
+    private let path: String
+    /// The magic number and the format description.
+    var head: [UInt8] = []
+    private var buffer: [UInt8] = []
+    private var splitter: RowStatementSplitter = RowStatementSplitter()
+    /// The last event waits here, because the splitter needs the type of the next one.
+    private var heldEvent: [UInt8] = []
+    private var fileBytes: Int = 0
+
+    init(path: String) { self.path = path }
+
+    var bytes: Int { fileBytes + buffer.count }
+
+    mutating func append(_ event: UnsafeRawBufferPointer, type: EventType?) throws(OperationFailure) {
+        try forwardHeldEvent(before: type)
+        heldEvent += event
+    }
+
+    mutating func endTransaction() throws(OperationFailure) { try forwardHeldEvent(before: nil) }
+
+    /// Completes the file. Later events begin a new one.
+    mutating func move(to destination: String) throws(OperationFailure) {
+        try writeBuffer()
+        guard rename(path, destination) == 0 else {
+            throw OperationFailure("\(SystemError("rename to " + destination))")
+        }
         fileBytes = 0
+    }
+
+    private mutating func forwardHeldEvent(before next: EventType?) throws(OperationFailure) {
+        heldEvent.withUnsafeBytes { splitter.forward($0, nextType: { next }, Digests.crc32) { buffer += $0 } }
+        heldEvent.removeAll(keepingCapacity: true)
+        if buffer.count >= Self.bufferBytes { try writeBuffer() }
+    }
+
+    private mutating func writeBuffer() throws(OperationFailure) {
+        do throws(SystemError) {
+            try FileIO.write(fileBytes == 0 ? head + buffer : buffer, toFile: path, appending: fileBytes > 0)
+        } catch {
+            throw OperationFailure("the relay log cannot be written: \(error)")
+        }
+        fileBytes += buffer.count
+        buffer.removeAll(keepingCapacity: true)
     }
 }

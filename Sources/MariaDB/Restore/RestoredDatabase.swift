@@ -1,10 +1,8 @@
 package import BackupRepository
 package import BlockingClient
-import CSystem
 package import ClusterModel
-import Digests
-import Glibc
 import MariaDBServer
+package import NodeConfig
 import SystemIO
 
 /// A base backup that has been unpacked and rolled forward in a working directory, with a server on it. The directory
@@ -14,16 +12,18 @@ package final class RestoredDatabase {
     package private(set) var position: Position
     /// The time of the last transaction, or of the base backup.
     package private(set) var time: Moment
+    /// The master's environment at `position`, with the secret options that this machine or the backup supplies.
+    package private(set) var environment: ServerEnvironment
     private let work: String
     private let progress: (String) -> Void
     private var server: ReplayServer?
 
-    private var datadir: String { work + "/mariadb" }
+    var datadir: String { work + "/mariadb" }
 
     /// - Parameters:
     ///   - work: an absolute path. The directory is replaced if it exists.
-    ///   - program: the path of mariadbd, if one is configured.
-    package init(_ plan: RestorePlan, work: String, program: String?, progress: @escaping (String) -> Void)
+    ///   - machine: this machine's settings, which name the server's program and can supply secret options.
+    package init(_ plan: RestorePlan, work: String, machine: DatabaseSettings, progress: @escaping (String) -> Void)
         throws(OperationFailure)
     {
         self.plan = plan
@@ -31,17 +31,33 @@ package final class RestoredDatabase {
         self.progress = progress
         position = plan.base.position
         time = plan.base.time
+        environment = plan.base.environment
+        let programs: MariaDBPrograms = MariaDBPrograms(server: machine.serverProgramPath)
+        try Self.requireSeries(of: plan.base, programs)
         try? FileTree.remove(work)
         do throws(SystemError) { try FileIO.createDirectories(datadir, mode: 0o700) } catch {
             throw OperationFailure("\(work) cannot be created: \(error)")
         }
         try requireFreeSpace(in: work, forBytes: plan.base.bytes)
-        let programs: MariaDBPrograms = MariaDBPrograms(server: program)
-        try unpack(programs)
-        server = try ReplayServer(programs, datadir: datadir, work: work, options: plan.base.serverOptions)
-        let replay = ArchiveReplay(try connect(), work: work, progress: progress)
-        position = try replay.run(plan)
+        let secrets: [String: String] = try unpack(programs).merging(machine.options.map { ($0.name, $0.value) }) { $1 }
+        func revealed(_ environment: ServerEnvironment) -> ServerEnvironment {
+            var complete: ServerEnvironment = environment
+            for name in environment.secretOptionNames {
+                if let value = secrets[name] ?? secrets[String(name.trimmingPrefix("loose_"))] {
+                    complete.reveal(name, value: value)
+                }
+            }
+            return complete
+        }
+        let replay: ArchiveReplay = try ArchiveReplay(plan, work: work, progress: progress) {
+            [datadir] environment throws(OperationFailure) in
+            try ReplayServer(programs, datadir: datadir, work: work, revealed(environment))
+        }
+        try replay.run()
+        server = replay.server
+        position = replay.reached
         time = replay.time ?? time
+        environment = revealed(replay.environment)
     }
 
     deinit {
@@ -54,34 +70,46 @@ package final class RestoredDatabase {
         return try server.connect()
     }
 
-    private func unpack(_ programs: MariaDBPrograms) throws(OperationFailure) {
-        let base: History.Base = plan.base
+    /// Shuts the server down cleanly, which makes its files durable.
+    func stop() throws(OperationFailure) { try server.take()?.stop() }
+
+    /// Another series has other defaults, so the same DDL would give other tables.
+    private static func requireSeries(of base: History.Base, _ programs: MariaDBPrograms) throws(OperationFailure) {
+        guard let needed = base.filesSeries, let installed = programs.serverVersion().map(ServerEnvironment.series),
+            needed != installed
+        else { return }
+        throw OperationFailure(
+            "the backup needs MariaDB \(needed), and this machine has \(installed); install that series, or name its mariadbd in DDBNODE_DATABASE_PROGRAM"
+        )
+    }
+
+    /// Returns the options of the encryption plugin, which mariadb-backup stores with the files.
+    private func unpack(_ programs: MariaDBPrograms) throws(OperationFailure) -> [String: String] {
         let unpacker: BackupUnpacker = try Self.unpacking { () throws(MariaDBServerError) in
             try BackupUnpacker(into: datadir, programs, logPath: work + "/unpack.log")
         }
-        let hash: StreamHash = StreamHash()
-        let writes: Overlap = Overlap()
-        // After an error, the last write must end before the unpacker does.
-        defer { try? writes.wait() }
-        for index in 0..<base.partCount {
-            try requireFreeSpace(in: work)
-            progress("unpacking part \(index + 1) of \(base.partCount)")
-            let part: [UInt8] = try plan.history.readPart(index, of: base)
-            part.withUnsafeBytes { hash.update($0) }
-            try writes.start { () throws(OperationFailure) in
-                _ = try Self.unpacking { () throws(MariaDBServerError) -> Bool in try unpacker.write(part) }
+        let meter: RestoreProgress = RestoreProgress("unpacking the base backup of \(plan.base.bytes >> 20) MiB")
+        var bytes: Int = 0
+        do throws(OperationFailure) {
+            try plan.history.read(plan.base) { part throws(OperationFailure) in
+                try requireFreeSpace(in: work)
+                try Self.unpacking { () throws(MariaDBServerError) in try unpacker.write(part) }
+                bytes += part.count
+                progress(meter.text(done: bytes, of: plan.base.bytes))
             }
+        } catch {
+            guard error.isLostObject, let other = plan.alternative else { throw error }
+            throw OperationFailure("\(error); ddbnode restore --base \(other.name) uses the previous base backup")
         }
-        try writes.wait()
         try Self.unpacking { () throws(MariaDBServerError) in try unpacker.finishStream() }
-        guard Digests.hex(hash.digest()) == base.digest else {
-            throw OperationFailure("the parts of the base backup \(base.name) have been altered")
-        }
         progress("preparing the base backup")
         try Self.unpacking(advice: "; it needs the backup's MariaDB series") { () throws(MariaDBServerError) in
             try unpacker.prepare()
         }
+        let options: [String: String] = Fields.decode(
+            (try? FileIO.readAll(datadir + "/backup-my.cnf", bytesMax: 1 << 20)) ?? [])
         try Self.unpacking { () throws(MariaDBServerError) in try BackupUnpacker.removeSourceServerFiles(in: datadir) }
+        return options
     }
 
     /// Runs a step of the unpacker, whose own message would speak of a snapshot.
@@ -96,60 +124,39 @@ package final class RestoredDatabase {
         }
     }
 
-    /// Restores the plan's history and checks its tables, and reads what only its earlier moments need. Returns the
-    /// number of tables too.
-    package static func drill(_ plan: RestorePlan, work: String, program: String?, progress: @escaping (String) -> Void)
-        throws(OperationFailure) -> (
-            RestoredDatabase, Int
-        )
-    {
-        let restored = try RestoredDatabase(plan, work: work, program: program, progress: progress)
-        let count = try restored.checkTables()
-        let earlier = try plan.history.bases(strictly: true).filter { $0.name != plan.base.name }
+    /// Checks the tables, reads what only the history's earlier moments need, and records the drill. Returns the number
+    /// of tables.
+    package func completeDrill() throws(OperationFailure) -> Int {
+        let count: Int = try checkTables()
+        let earlier: [History.Base] = try plan.history.bases(strictly: true).filter { $0.name != plan.base.name }
         progress("reading the earlier backups")
-        for base in earlier { for index in 0..<base.partCount { _ = try plan.history.readPart(index, of: base) } }
+        for base in earlier { try plan.history.read(base) }
         if let oldest = earlier.first, oldest.position < plan.base.position {
-            var reader = ArchiveReader(plan.history, after: oldest.position)
-            _ = try reader.read {
-                if case .begin(let gtid, _) = $0 { Position(gtid) <= plan.base.position } else { true }
+            var reader: ArchiveReader = ArchiveReader(plan.history, after: oldest.position)
+            var environments: Set<String> = []
+            _ = try reader.read { item throws(OperationFailure) in
+                if case .environment(let id) = item, environments.insert(id).inserted {
+                    _ = try plan.history.environment(id)
+                }
+                return if case .begin(let gtid, _) = item { Position(gtid) <= plan.base.position } else { true }
             }
         }
         // An operator's credentials may only allow reading.
         try? plan.history.recordDrill()
-        return (restored, count)
+        return count
     }
 
     /// Runs CHECK TABLE on every table, and returns their number.
     private func checkTables() throws(OperationFailure) -> Int {
-        let connection = try connect()
-        let tables = try Table.all(on: connection)
+        let connection: BlockingConnection = try connect()
+        let tables: [Table] = try Table.all(on: connection)
         for (index, table) in tables.enumerated() {
             progress("checking table \(index + 1) of \(tables.count)")
-            guard
-                let error = try connection.textRows("CHECK TABLE \(table.quotedName)").first(where: {
-                    $0[2].lowercased() == "error"
-                })
-            else {
-                continue
+            let rows: [[String]] = try connection.textRows("CHECK TABLE \(table.quotedName)")
+            if let error = rows.first(where: { $0[2].lowercased() == "error" }) {
+                throw OperationFailure("the restored table \(table.quotedName) is damaged: \(error[3])")
             }
-            throw OperationFailure("the restored table \(table.quotedName) is damaged: \(error[3])")
         }
         return tables.count
-    }
-
-    /// Gives the data a new history, and moves it to where a node expects its database.
-    package func install(inDataDirectory data: String) throws(OperationFailure) {
-        let connection = try connect()
-        try ArchiveIdentity(clusterID: plan.history.repository.clusterID, history: History.makeID()).store(
-            on: connection)
-        // A new master restores the status of the events that it has not changed itself.
-        try connection.run("UPDATE mysql.event SET originator = 0, modified = modified", "SET GLOBAL gtid_slave_pos=''")
-        try server?.stop()
-        let descriptor = open(datadir, O_RDONLY | O_CLOEXEC)
-        defer { close(descriptor) }
-        guard ddb_sync_filesystem(descriptor) == 0, rename(datadir, data + "/mariadb") == 0, fsync(descriptor) == 0
-        else {
-            throw OperationFailure("\(SystemError("rename to \(data)/mariadb"))")
-        }
     }
 }

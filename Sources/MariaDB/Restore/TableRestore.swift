@@ -38,15 +38,37 @@ package struct TableRestore: Sendable {
 
     /// The copy has no foreign keys, whose names are taken and whose cascades would change it. It uses no sequence,
     /// which may be gone.
-    static func definition(_ original: DDLText, named name: String) -> [UInt8] {
-        let body: DDLText = original.editing { sql in
-            let lines = sql.split(separator: "\n").dropFirst().filter {
-                !($0.hasPrefix("  CONSTRAINT ") && $0.contains(" FOREIGN KEY ("))
-            }
-            return lines.joined(separator: "\n").replacing(",\n)", with: "\n)")
-                .replacing(/\ DEFAULT\ nextval\((?:`(?:[^`]|``)+`\.?)+\)/, with: "")
+    private static func definition(of table: Table, on scratch: BlockingConnection) throws(OperationFailure)
+        -> TableDefinition
+    {
+        var definition: TableDefinition = TableDefinition(
+            DDLText(try scratch.rows("SHOW CREATE TABLE \(table.quotedName)").first, column: 1))
+        definition.removeForeignKeys()
+        definition.removeDefaultsFromSequences()
+        try definition.restoreExactValues(of: table, on: scratch)
+        return definition
+    }
+
+    /// A statement that writes one key twice leaves a history row whose period is empty. The server refuses to insert
+    /// such a row, so it is inserted and deleted at its own instant. The copy must have no current rows yet.
+    private static func copyEmptyPeriods(
+        of table: Table, from scratch: BlockingConnection, into name: String, on live: BlockingConnection
+    )
+        throws(OperationFailure)
+    {
+        guard table.period.count == 2, case let (start, end) = (table.period[0].expression, table.period[1].expression)
+        else { return }
+        let values: String = (["UNIX_TIMESTAMP(\(start))"] + table.columns.map(\.expression)).joined(separator: ",")
+        let names: String = table.columns.map { Quoting.identifier($0.name) }.joined(separator: ",")
+        defer { try? live.run("SET timestamp = DEFAULT") }
+        try scratch.forEachRow("SELECT \(values) FROM \(table.quotedName) FOR SYSTEM_TIME ALL WHERE \(start) = \(end)")
+        { row throws(OperationFailure) in
+            var insert: [UInt8] = Array("INSERT INTO \(name) (\(names)) VALUES ".utf8)
+            RowLoader.append(Array(row.dropFirst()), table.columns.map(\.literal), to: &insert)
+            try live.run("SET timestamp = \(row[0].map { String(decoding: $0, as: UTF8.self) } ?? "NULL")")
+            try live.run(bytes: insert)
+            try live.run("DELETE FROM \(name)")
         }
-        return "CREATE TABLE \(name) (\n".utf8 + body.bytes
     }
 
     /// The rows go into a table with a temporary name, so that a failure leaves nothing that looks complete. Returns
@@ -71,15 +93,17 @@ package struct TableRestore: Sendable {
                 "a backup does not have the rows of \(original.quoted), whose engine is \(table.engine)")
         }
         let partial = QualifiedName(database: copy.database, table: "ddbnode_partial_restore").quoted
-        let created: DDLText = DDLText(try scratch.rows("SHOW CREATE TABLE \(table.quotedName)").first, column: 1)
+        let definition: TableDefinition = try Self.definition(of: table, on: scratch)
         try live.run(
             "CREATE DATABASE IF NOT EXISTS \(Quoting.identifier(copy.database))", "DROP TABLE IF EXISTS \(partial)")
-        try live.run(bytes: Self.definition(created, named: partial))
+        try live.run(bytes: definition.statement(named: partial))
         do throws(OperationFailure) {
             let loader = try RowLoader([live])
             defer { try? loader.finish() }
             try scratch.run("SET SESSION character_set_results=binary")
-            try loader.copy(table, from: scratch, into: partial) { count throws(OperationFailure) in
+            try Self.copyEmptyPeriods(of: table, from: scratch, into: partial, on: live)
+            let rest: String = table.period.isEmpty ? "TRUE" : table.period.map(\.expression).joined(separator: " <> ")
+            try loader.copy(table, from: scratch, into: partial, where: rest) { count throws(OperationFailure) in
                 try progress("\(count) of about \(table.rowCount) rows are copied")
             }
             try loader.finish()

@@ -1,5 +1,5 @@
 /// A point in time, in whole seconds since 1970.
-package struct Moment: Comparable, Sendable {
+package struct Moment: Comparable, Hashable, Sendable {
     package let seconds: Int
 
     package init(seconds: Int) { self.seconds = seconds }

@@ -1,4 +1,5 @@
 import AdminAPI
+import AdminService
 import Authentication
 import Backup
 import BackupMachine
@@ -126,13 +127,14 @@ import TableChecksums
     /// Lets running requests finish within `shutdown.drainMs`, then stops the database. `done` is called once.
     func stop(because reason: String, _ done: @escaping @LoopActor () -> Void) {
         guard !context.isStopping else { return }
+        let archivedMoment: Moment? = backup.currentMoment
         context.isStopping = true
         onStopped = done
         context.log.logAndAudit("stopping", ["why": reason, "clients": "\(clients.sharedState.slots.clientCount)"])
         verifier.stop()
         importKeeper.stopWorker()
         peers.closeAll()
-        clients.drain { [self] in finishStopping() }
+        clients.drain { [self] in backup.finish(currentAt: archivedMoment) { [self] in finishStopping() } }
     }
 
     private func finishStopping() {
@@ -234,6 +236,14 @@ extension Node: BackupDelegate {
     }
     var logHistory: LogHistory? { roles.current.logHistory }
     var nodeStatuses: [NodeStatus] { roles.nodes() }
+    var liveMaster: NodeID? { roles.liveMaster }
+    var allReadRepositoryFormat2: Bool { roles.current.master?.clusterVersion ?? .initial >= .withRepositoryFormat2 }
+
+    func send(_ request: BackupRequest, to node: NodeID, done: @escaping @LoopActor @Sendable ([[String?]]?) -> Void) {
+        admin.relay.send(request.command, to: node, for: AdminSender(number: 0, auditName: "node \(context.id)")) { result in
+            if case .success(.table(let table)) = result { done(table.rows) } else { done(nil) }
+        }
+    }
 }
 
 extension Node: SlaveDelegate {

@@ -47,6 +47,18 @@ package enum Digests {
         return count >= 0 ? Array(bytes.prefix(Int(count) - filling)) : nil
     }
 
+    package static func base64(_ bytes: [UInt8]) -> String {
+        var digits: [UInt8] = [UInt8](repeating: 0, count: (bytes.count + 2) / 3 * 4 + 1)
+        let count: Int32 = EVP_EncodeBlock(&digits, bytes, Int32(bytes.count))
+        return String(decoding: digits.prefix(Int(count)), as: UTF8.self)
+    }
+
+    /// MD5, 16 bytes, for S3's `Content-MD5`. Returns nil if OpenSSL is configured without it.
+    package static func md5(_ message: [UInt8]) -> [UInt8]? {
+        var digest: [UInt8] = [UInt8](repeating: 0, count: 16)
+        return EVP_Digest(message, message.count, &digest, nil, EVP_md5(), nil) == 1 ? digest : nil
+    }
+
     /// SHA-1, 20 bytes. Used only for `mysql_native_password`.
     package static func sha1(_ message: [UInt8]) -> [UInt8] {
         var digest = [UInt8](repeating: 0, count: 20)

@@ -1,10 +1,25 @@
 /// Settings for backups. Without a repository, there are none.
 package struct BackupSettings: Sendable, Equatable {
+    /// How a request names its bucket.
+    package enum Addressing: String, Sendable, CaseIterable {
+        case auto, path
+        case virtualHost = "virtual-host"
+    }
+
     package var repository: String?
     package var keyFile: String?
     /// These are intervals such as `24h`, or `off`.
     package var schedule: String = "24h", keep: String = "7d", verifySchedule: String = "7d"
     package var endpoint: String?, region: String?, accessKeyID: String?, secretKeyFile: String?
+    package var caFile: String?
+    package var addressing: Addressing = .auto
+    package var serverSideEncryption: String?, kmsKeyID: String?
+
+    /// The keys that name files of which every node needs a copy, each with the name that a copy gets.
+    package static let fileKeys: [(key: String, path: any WritableKeyPath<BackupSettings, String?> & Sendable, fileName: String)] = [
+        ("backup.keyFile", \.keyFile, "backup.key"), ("backup.secretKeyFile", \.secretKeyFile, "backup.secret"),
+        ("backup.caFile", \.caFile, "backup-ca.pem"),
+    ]
 
     package init() {}
 

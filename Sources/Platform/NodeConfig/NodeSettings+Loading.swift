@@ -17,6 +17,14 @@ extension NodeSettings {
         }
     }
 
+    /// Returns the valid values of a file and the environment, for a tool that needs only some of them.
+    package static func loadValidParts(file: String, environment: EnvironmentVariables) -> NodeSettings {
+        var draft: SettingsDraft = SettingsDraft(source: file)
+        if let content = try? FileContent.read(file, bytesMax: JSONReader.fileBytesMax) { draft.apply(file: content.bytes) }
+        draft.apply(environment)
+        return draft.settings
+    }
+
     /// Loads the settings from file contents that have already been read.
     package static func load(
         bytes: [UInt8]?, source: String?, isOpenToOthers: Bool, flags: CommandLineFlags, environment: EnvironmentVariables = EnvironmentVariables([:])

@@ -292,10 +292,10 @@ extension SettingKey {
             "The [repository](Backup.md) for base backups and the archive of transactions. All nodes must reach the same one."),
         SettingKey(
             "backup.keyFile", \.backup.keyFile, ValueFormat.path.optional(),
-            "A file with the key that encrypts the repository, accessible only to its owner."),
+            "A file with the key that encrypts the repository, which other users cannot read."),
         SettingKey("backup.schedule", \.backup.schedule, .interval, "The interval between base backups."),
         SettingKey("backup.keep", \.backup.keep, .interval, "How far back every moment stays restorable. With `off`, nothing is deleted."),
-        SettingKey("backup.verifySchedule", \.backup.verifySchedule, .interval, "The interval between restore drills on the master."),
+        SettingKey("backup.verifySchedule", \.backup.verifySchedule, .interval, "The interval between restore drills."),
         SettingKey(
             "backup.endpoint", \.backup.endpoint, ValueFormat.text("an http or https URL", where: BackupSettings.isEndpoint).optional(),
             fallback: "`AWS_ENDPOINT_URL`, else Amazon S3", "The address of an S3-compatible store."),
@@ -307,7 +307,21 @@ extension SettingKey {
             "The ID of the store's access key."),
         SettingKey(
             "backup.secretKeyFile", \.backup.secretKeyFile, ValueFormat.path.optional(), fallback: "the value of `AWS_SECRET_ACCESS_KEY`",
-            "A file with the store's secret key, accessible only to its owner."),
+            "A file with the store's secret key, which other users cannot read."),
+        SettingKey(
+            "backup.caFile", \.backup.caFile, ValueFormat.path.optional(), fallback: "`AWS_CA_BUNDLE`, `CURL_CA_BUNDLE` or `SSL_CERT_FILE`",
+            "A PEM file with the private CA of the store's certificate."),
+        SettingKey(
+            "backup.addressing", \.backup.addressing, .enumCase,
+            "Whether the path or the host name has the bucket. `auto` takes the host name only for Amazon S3."),
+        SettingKey(
+            "backup.serverSideEncryption", \.backup.serverSideEncryption,
+            ValueFormat.text("\"AES256\", \"aws:kms\" or \"aws:kms:dsse\"") { ["AES256", "aws:kms", "aws:kms:dsse"].contains($0) }.optional(),
+            "The encryption that each upload asks of the store."),
+        SettingKey(
+            "backup.kmsKeyId", \.backup.kmsKeyID,
+            ValueFormat.text("a key's ID, alias or ARN") { $0.wholeMatch(of: /[A-Za-z0-9_:\/.-]{1,2048}/) != nil }.optional(),
+            "The KMS key for that encryption. It implies `aws:kms`."),
     ]
 
     private static func isClusterName(_ text: String) -> Bool {

@@ -81,12 +81,12 @@ extension NodeSettings {
     /// Applies the reloadable settings of `new`.
     package mutating func reload(from new: NodeSettings) { for key in SettingKey.all where key.isReloadable { key.copyValue(new, &self) } }
 
-    /// The keys that should have one value on all nodes. Their values are numbers, booleans or plain words.
+    /// The keys that should have one value on all nodes. Their values are numbers, booleans or texts.
     package static let sharedKeys: [String] = [
         "authentication", "tls.nodes", "tls.clients", "tls.version", "replication.acks", "replication.applyLagMs", "replication.heartbeatMs",
         "replication.peerTimeoutMs", "failover.electionTimeoutMs", "failover.mayLoseWrites", "outcomes.keepMs", "backup.repository", "backup.keyFile",
         "backup.schedule", "backup.keep", "backup.verifySchedule", "backup.endpoint", "backup.region", "backup.accessKeyId", "backup.secretKeyFile",
-        "verify.schedule", "verify.loadPercent",
+        "backup.caFile", "backup.addressing", "backup.serverSideEncryption", "backup.kmsKeyId", "verify.schedule", "verify.loadPercent",
     ]
 
     /// The shared keys that differ from their defaults, each with its value as JSON.
@@ -95,8 +95,18 @@ extension NodeSettings {
         return Dictionary(
             uniqueKeysWithValues: changed.map { key in
                 let text = key.displayValue(self)
-                return (key.path, Int(text) != nil || Bool(text) != nil || text.hasPrefix("\"") ? text : quoted(text))
+                var scratch: NodeSettings = self
+                let isText: Bool = key.decode(JSONValue(content: .string(text), location: TextLocation(line: 1, column: 1)), &scratch).isEmpty
+                return (key.path, isText ? Self.jsonString(text) : text)
             })
+    }
+
+    private static func jsonString(_ text: String) -> String {
+        let escaped: [String] = text.unicodeScalars.map { scalar in
+            guard scalar.value < 0x20 || scalar == "\"" || scalar == "\\" else { return String(scalar) }
+            return "\\u00" + (scalar.value < 0x10 ? "0" : "") + String(scalar.value, radix: 16)
+        }
+        return "\"" + escaped.joined() + "\""
     }
 
     /// A listing of every key and its current value, one per line. Secrets are hidden.

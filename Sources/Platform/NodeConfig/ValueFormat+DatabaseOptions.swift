@@ -1,3 +1,5 @@
+import ClusterModel
+
 extension ValueFormat<[DatabaseOption]> {
     /// An object of mariadbd options that the node does not manage itself, such as `{"innodb_buffer_pool_size": "1G"}`.
     static var databaseOptions: Self {
@@ -23,7 +25,9 @@ extension ValueFormat<[DatabaseOption]> {
                 }
                 return faults.isEmpty ? .value(options) : .invalidMembers(faults)
             },
-            format: { $0.isEmpty ? nil : $0.map { "\($0.name)=\($0.value)" }.joined(separator: " ") })
+            format: {
+                $0.isEmpty ? nil : $0.map { "\($0.name)=\(isSecretOption($0.name, value: $0.value) ? "(hidden)" : $0.value)" }.joined(separator: " ")
+            })
     }
 
     private static var optionsMax: Int { 200 }

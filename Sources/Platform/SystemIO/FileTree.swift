@@ -11,6 +11,12 @@ package enum FileTree {
         return stat(path, &status) == 0 && status.st_mode & S_IFMT == S_IFDIR
     }
 
+    /// Returns the space that is left on a directory's file system, or nil if it cannot be examined.
+    package static func freeBytes(in directory: String) -> Int? {
+        var disk: statvfs = statvfs()
+        return statvfs(directory, &disk) == 0 ? Int(clamping: disk.f_bavail * disk.f_frsize) : nil
+    }
+
     package static func isSymbolicLink(_ path: String) -> Bool {
         var status: stat = stat()
         return lstat(path, &status) == 0 && status.st_mode & S_IFMT == S_IFLNK

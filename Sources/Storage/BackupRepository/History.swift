@@ -1,5 +1,6 @@
 package import BlockingClient
 package import ClusterModel
+import Digests
 
 /// One sequence of transactions without a gap, and its base backups. A restore, a gap or a forced promotion begins a
 /// new one.
@@ -11,81 +12,63 @@ package struct History: Sendable {
         package let time: Moment
         package let partCount: Int, bytes: Int, storedBytes: Int
         package let digest: String
-        /// The node's `database.options`, as arguments of mariadbd.
-        package let serverOptions: [String]
+        /// The master's environment. The files can come from a slave with a later series of MariaDB.
+        package let environment: ServerEnvironment
+        package let filesSeries: String?
+
+        /// The nodes' clocks may differ by a minute.
+        package var isFromFuture: Bool { time.seconds > Moment.now.seconds + 60 }
     }
 
-    /// The transactions of one upload, in one or more objects.
-    package struct Segment: Equatable, Sendable {
-        let first: UInt64
-        let upload: String
-        let partCount: Int
-        package let last: GTID
-        /// The time of the upload, which no transaction's commit follows.
-        package let time: Moment
-
-        /// Parses the name of a segment's final object.
-        init?(name: String) {
-            let words = name.split(separator: ".")
-            guard words.count == 6, let first = UInt64(words[0]), first > 0, let part = Int(words[2]),
-                (0..<1_000_000).contains(part),
-                let last = GTID(words[3]), let seconds = Int32(words[4]).map(Int.init) ?? UInt32(words[4]).map(Int.init)
-            else { return nil }
-            self.first = first
-            upload = String(words[1])
-            partCount = part + 1
-            self.last = last
-            time = Moment(seconds: seconds)
-        }
-
-        static func objectName(first: UInt64, upload: String, part: Int, end: (last: GTID, time: Moment)?) -> String {
-            "log/\(padded(first / History.sequencesPerDirectory, 12))/\(padded(first, 20)).\(upload).\(padded(part, 6))."
-                + (end.map { "\($0.last).\($0.time.seconds)." } ?? "") + "zst"
-        }
-
-        var objectNames: [String] {
-            (0..<partCount).map {
-                Self.objectName(first: first, upload: upload, part: $0, end: $0 == partCount - 1 ? (last, time) : nil)
-            }
-        }
-    }
-
-    /// This bounds the length of a listing.
-    private static let sequencesPerDirectory: UInt64 = 10_000
-
-    package let repository: Repository
+    package private(set) var repository: Repository
     package let id: String
     /// The position after which the archive begins.
     package let start: Position
-    /// The archive has everything up to this position, which was the cluster's last at this time.
+    /// The store has everything up to this position, and knows that it was still the cluster's last at this time.
     package private(set) var end: Position, endTime: Moment
+    /// The format in which the history is continued.
+    package private(set) var format: Repository.Format
+    /// The time of the newest mark, or of the state in format 1.
+    private(set) var markTime: Moment
+    /// The ID of the newest transactions' environment.
+    private(set) var lastEnvironment: String?
+    /// The objects that the next mark makes obsolete.
+    private var markNames: [String] = []
 
-    /// The ID begins with the time, so that histories sort by age.
-    package static func makeID() -> String {
-        Moment.now.text.filter { $0 != "-" && $0 != ":" } + "-" + String(UInt32.random(in: 1 << 28 ... .max), radix: 16)
+    /// The ID begins with the time, so that histories and base backups sort by age.
+    package static func makeID() -> String { Moment.now.text.filter { $0 != "-" && $0 != ":" } + "-" + makeUploadID() }
+
+    static func isID(_ name: String) -> Bool { name.wholeMatch(of: /\d{8}T\d{6}Z-[0-9a-f]{8}/) != nil }
+
+    /// Returns a repository's histories, oldest first.
+    ///
+    /// - Parameter only: the ID of the one history to open.
+    package static func all(in repository: Repository, only: String? = nil) throws(OperationFailure) -> [History] {
+        let ids: [String] = if let only { [only] } else { try repository.listRepeatedly("") }
+        return try ids.filter(isID).concurrentMap { id throws(OperationFailure) in try History(repository, id: id) }
+            .compactMap(\.self)
     }
 
     /// Returns nil if the repository has no such history.
     package init?(_ repository: Repository, id: String) throws(OperationFailure) {
-        guard let fields = try repository.fields("\(id)/state.zst") else {
-            guard try repository.list("\(id)/base").isEmpty else {
-                throw OperationFailure("the object \(id)/state.zst is missing from \(repository.location)")
-            }
-            return nil
+        let listed: Pending<[String]> = Pending { () throws(OperationFailure) in
+            try repository.listRepeatedly("\(id)/marks", isOnePage: true)
+        }
+        guard let fields = try repository.fields("\(id)/start.zst") else {
+            guard try repository.listRepeatedly("\(id)/base").contains(where: Self.isID) else { return nil }
+            throw OperationFailure(.missing, "the object \(id)/start.zst is missing from \(repository.location)")
         }
         self.repository = repository
         self.id = id
         start = Position(GTID(fields["start"] ?? ""))
-        end = Position(GTID(fields["end"] ?? ""))
-        endTime = Moment(seconds: Int(fields["time"] ?? "") ?? 0)
-        // The state is written less often than segments. It reveals the loss of the newest ones.
-        for directory in try repository.list("\(id)/log").reversed() {
-            guard let newest = try segments(in: directory).max(by: { $0.last.sequence < $1.last.sequence }) else {
-                continue
-            }
-            end = max(end, Position(newest.last))
-            break
-        }
+        let marks: [Mark] = try listed.value().compactMap(Mark.init)
+        let state: [String: String] = marks.isEmpty ? try repository.fields("\(id)/state.zst") ?? [:] : [:]
+        format = marks.isEmpty ? repository.format : .second
+        markNames = marks.prefix(8).map { "marks/" + $0.name } + (state.isEmpty ? [] : ["state.zst"])
+        end = marks.first?.position ?? max(start, Position(GTID(state["end"] ?? "")))
+        markTime = marks.first?.time ?? Moment(seconds: Int(state["time"] ?? "") ?? 0)
+        endTime = markTime
+        try findNewestSegments(includingOld: marks.isEmpty)
     }
 
     package init(creating id: String, in repository: Repository, after start: Position) throws(OperationFailure) {
@@ -94,24 +77,95 @@ package struct History: Sendable {
         self.start = start
         end = start
         endTime = .now
-        try repository.write("\(id)/start.zst", fields: ["start": "\(start)"])
-        try writeState()
+        markTime = endTime
+        format = repository.format
+        try repository.write(path("start.zst"), fields: ["start": "\(start)"])
+        try mark(endTime)
     }
 
-    package mutating func advance(to position: Position, at time: Moment) {
-        end = position
+    func path(_ name: String) -> String { id + "/" + name }
+
+    /// Whether the store still has this history with its beginning. It has not if it was emptied.
+    package func isStored() throws(OperationFailure) -> Bool {
+        try repository.fields(path("start.zst"))?["start"] == "\(start)"
+    }
+
+    // MARK: The end of the archive
+
+    /// The levels are listed in the direction in which compaction moves transactions, so that it hides none.
+    private mutating func findNewestSegments(includingOld: Bool) throws(OperationFailure) {
+        var found: [Segment] = []
+        for directory in includingOld ? try oldDirectories().reversed() : [] where found.isEmpty {
+            found = try oldSegments(in: directory)
+        }
+        let start: String = Segment.listingStart(after: max(1, end.sequence) - 1)
+        for level in Segment.levels {
+            let names: [String] = try repository.listRepeatedly(path(Segment.directory(ofLevel: level)), after: start)
+            found += names.reversed().lazy.compactMap { Segment(name: $0, level: level) }.prefix(8)
+        }
+        guard let newest = found.max(by: { ($0.last.sequence, $0.completeAt) < ($1.last.sequence, $1.completeAt) })
+        else { return }
+        lastEnvironment = newest.environment
+        if newest.last.sequence > end.sequence { end = Position(newest.last) }
+        endTime = max(endTime, newest.completeAt)
+    }
+
+    mutating func advance(by segment: Segment) {
+        end = Position(segment.last)
+        if segment.level != nil { endTime = segment.completeAt }
+    }
+
+    /// Records that `end` was the cluster's last position at a time.
+    mutating func mark(_ time: Moment) throws(OperationFailure) {
+        if format == .first {
+            try repository.write(
+                path("state.zst"), fields: ["start": "\(start)", "end": "\(end)", "time": "\(time.seconds)"])
+            markNames = ["state.zst"]
+        } else {
+            let name: String = "marks/" + Mark(position: end, time: time).name
+            try repository.write(path(name), [])
+            // The archive does not wait for these deletions. Retention deletes what the store keeps.
+            _ = Pending { [repository, obsolete = markNames.map(path)] () throws(OperationFailure) in
+                try repository.remove(obsolete)
+            }
+            markNames = [name]
+        }
+        markTime = time
         endTime = time
     }
 
-    package func writeState() throws(OperationFailure) {
-        try repository.write(
-            "\(id)/state.zst", fields: ["start": "\(start)", "end": "\(end)", "time": "\(endTime.seconds)"])
+    mutating func upgrade() throws(OperationFailure) {
+        try repository.upgrade()
+        format = .second
+        try mark(endTime)
     }
 
-    /// Whether the store still has this history with its beginning. It has not if it was emptied, or if a share was
-    /// mounted over it.
-    package func isStored() throws(OperationFailure) -> Bool {
-        try repository.fields("\(id)/start.zst")?["start"] == "\(start)"
+    // MARK: Segments and their environments
+
+    func segments(ofLevel level: Int, after sequence: UInt64) throws(OperationFailure) -> [Segment] {
+        try repository.list(path(Segment.directory(ofLevel: level)), after: Segment.listingStart(after: sequence))
+            .compactMap {
+                Segment(name: $0, level: level)
+            }
+    }
+
+    /// Returns the numbers of the directories of format 1.
+    func oldDirectories() throws(OperationFailure) -> [UInt64] {
+        try repository.listRepeatedly(path("log")).filter { $0.utf8.count == 12 }.compactMap { UInt64($0) }
+    }
+
+    func oldSegments(in directory: UInt64) throws(OperationFailure) -> [Segment] {
+        try repository.list(path("log/" + padded(directory, 12))).compactMap { Segment(name: $0, level: nil) }
+    }
+
+    package func environment(_ id: String) throws(OperationFailure) -> ServerEnvironment {
+        ServerEnvironment(fields: Fields.decode(try repository.read(path("environments/\(id).zst"))))
+    }
+
+    mutating func record(_ environment: ServerEnvironment) throws(OperationFailure) {
+        let id: String = makeUploadID()
+        try repository.write(path("environments/\(id).zst"), fields: environment.fields)
+        lastEnvironment = id
     }
 
     // MARK: Base backups and drills
@@ -119,103 +173,65 @@ package struct History: Sendable {
     /// Returns the complete base backups in the order of the log, which a wrong clock cannot change.
     /// One with a damaged manifest is skipped, unless the listing is strict.
     package func bases(strictly: Bool = false) throws(OperationFailure) -> [Base] {
-        try repository.list("\(id)/base").map { name throws(OperationFailure) -> Base? in
-            let found: [String: String]?
-            do throws(OperationFailure) { found = try repository.fields("\(id)/base/\(name)/manifest") } catch {
-                guard !strictly, error.number == Repository.damageNumber else { throw error }
-                found = nil
+        let found: [Base?] = try repository.listRepeatedly(path("base")).filter(Self.isID).concurrentMap {
+            name throws(OperationFailure) in
+            do throws(OperationFailure) { return try base(named: name) } catch {
+                guard !strictly, error.objectFault == .damaged else { throw error }
+                return nil
             }
-            guard let fields = found else { return nil }
-            func number(_ key: String) -> Int { max(0, Int(fields[key] ?? "") ?? 0) }
-            return Base(
-                name: name, position: Position(GTID(fields["position"] ?? "")), time: Moment(seconds: number("time")),
-                partCount: number("parts"),
-                bytes: number("bytes"), storedBytes: number("stored"), digest: fields["digest"] ?? "",
-                serverOptions: fields.filter { $0.key.hasPrefix("--") }.sorted(by: <).map { "\($0)=\($1)" })
-        }.compactMap(\.self).sorted { $0.position.sequence < $1.position.sequence }
+        }
+        return found.compactMap(\.self).sorted { $0.position.sequence < $1.position.sequence }
     }
 
-    /// Returns the times of the base backups in ascending order, without those from a clock that was ahead.
-    package func baseTimes() throws(OperationFailure) -> [Moment] {
-        try bases().filter { !$0.isFromFuture }.map(\.time).sorted()
+    private func base(named name: String) throws(OperationFailure) -> Base? {
+        guard let fields = try repository.fields(path("base/\(name)/manifest")) else { return nil }
+        func number(_ key: String) -> Int { max(0, Int(fields[key] ?? "") ?? 0) }
+        return Base(
+            name: name, position: Position(GTID(fields["position"] ?? "")), time: Moment(seconds: number("time")),
+            partCount: number("parts"), bytes: number("bytes"), storedBytes: number("stored"),
+            digest: fields["digest"] ?? "",
+            environment: ServerEnvironment(fields: fields), filesSeries: fields["files_series"])
     }
 
-    func partName(_ index: Int, ofBase name: String) -> String { "\(id)/base/\(name)/\(padded(index, 8)).zst" }
-    package func readPart(_ index: Int, of base: Base) throws(OperationFailure) -> [UInt8] {
-        try repository.read(partName(index, ofBase: base.name))
+    func partName(_ index: Int, ofBase name: String) -> String { path("base/\(name)/\(padded(index, 8)).zst") }
+
+    /// Passes the stream of a base backup to `body`, and then verifies its digest.
+    package func read(_ base: Base, _ body: ([UInt8]) throws(OperationFailure) -> Void = { _ in })
+        throws(OperationFailure)
+    {
+        let hash: StreamHash = StreamHash()
+        try (0..<base.partCount).overlapping(4) { index throws(OperationFailure) in
+            try repository.read(partName(index, ofBase: base.name))
+        } use: { part throws(OperationFailure) in
+            part.withUnsafeBytes { hash.update($0) }
+            try body(part)
+        }
+        guard Digests.hex(hash.digest()) == base.digest else {
+            throw OperationFailure(.damaged, "the parts of the base backup \(base.name) have been altered")
+        }
+    }
+
+    /// Keeps what this value and its copies read from now on.
+    package mutating func keepDownloads(in cache: DownloadCache) { repository.cache = cache }
+
+    /// The successful drills of format 2, oldest first.
+    func drills() throws(OperationFailure) -> [(name: String, time: Moment)] {
+        try repository.list(path("drills")).compactMap { name in
+            name.wholeMatch(of: /(\d{10})\.[0-9a-f]{8}\.zst/).flatMap { Int($0.1) }.map {
+                (path("drills/" + name), Moment(seconds: $0))
+            }
+        }
     }
 
     /// A record that cannot be read counts as none, so the next drill replaces it.
     package func lastDrill() -> Moment? {
-        (try? repository.fields("\(id)/drill.zst")).flatMap { Int($0["time"] ?? "") }.map(Moment.init(seconds:))
+        (try? drills())?.last?.time
+            ?? (try? repository.fields(path("drill.zst"))).flatMap { Int($0["time"] ?? "") }.map(Moment.init(seconds:))
     }
 
     package func recordDrill() throws(OperationFailure) {
-        try repository.write("\(id)/drill.zst", fields: ["time": "\(Moment.now.seconds)"])
+        let name: String =
+            format == .first ? "drill.zst" : "drills/\(padded(Moment.now.seconds, 10)).\(makeUploadID()).zst"
+        try repository.write(path(name), fields: ["time": "\(Moment.now.seconds)"])
     }
-
-    // MARK: The archive
-
-    private func segments(in directory: String) throws(OperationFailure) -> [Segment] {
-        try repository.list("\(id)/log/\(directory)").compactMap(Segment.init)
-    }
-
-    /// Visits the segments that reach beyond a sequence number, in the order of their first transactions, until `body`
-    /// returns false.
-    package func forEachSegment(after sequence: UInt64, _ body: (Segment) throws(OperationFailure) -> Bool)
-        throws(OperationFailure)
-    {
-        let directories = try repository.list("\(id)/log")
-        // A segment can reach from one directory into later ones, and a former master's can overlap it.
-        let first = max(
-            0, (directories.lastIndex { UInt64($0) ?? .max <= sequence / Self.sequencesPerDirectory } ?? 0) - 2)
-        for directory in directories.dropFirst(first) {
-            for segment in try segments(in: directory) where segment.last.sequence > sequence {
-                guard try body(segment) else { return }
-            }
-        }
-    }
-
-    // MARK: Retention
-
-    /// Deletes what no moment from `cutoff` on needs. The newest base backup before that moment stays.
-    package func expire(before cutoff: Moment) throws(OperationFailure) {
-        let all = try bases()
-        guard let newest = all.last else { return }
-        // Times are out of order after a wrong clock. A backup from the future must not keep the log forever.
-        let start = all.indices.reversed().filter { all[$0].time <= cutoff }.max { all[$0].time < all[$1].time } ?? 0
-        let kept = all.dropFirst(min(start, all.firstIndex { $0.time > cutoff && !$0.isFromFuture } ?? start))
-        // A directory without a manifest is an interrupted backup, unless it is newer than every complete one.
-        let unwanted = try repository.list("\(id)/base").filter { name in
-            name < newest.name || all.contains { $0.name == name }
-        }
-        for name in unwanted where !kept.contains(where: { $0.name == name }) { try removeBase(name) }
-        let needed = kept.map(\.position.sequence).min() ?? 0
-        for directory in try repository.list("\(id)/log")
-        where UInt64(directory) ?? .max <= needed / Self.sequencesPerDirectory {
-            for segment in try segments(in: directory) where segment.last.sequence <= needed {
-                for name in segment.objectNames { try repository.remove("\(id)/\(name)") }
-            }
-            if UInt64(directory) ?? .max < needed / Self.sequencesPerDirectory {
-                try repository.remove("\(id)/log/\(directory)")
-            }
-        }
-    }
-
-    /// The manifest goes first, so that a partly deleted backup does not look complete.
-    private func removeBase(_ name: String) throws(OperationFailure) {
-        try repository.remove("\(id)/base/\(name)/manifest")
-        try repository.removeAll(in: "\(id)/base/\(name)")
-    }
-
-    package func remove() throws(OperationFailure) {
-        for name in try repository.list("\(id)/base") { try removeBase(name) }
-        for name in try repository.list("\(id)/log") { try repository.removeAll(in: "\(id)/log/\(name)") }
-        for name in ["/base", "/log", "/drill.zst", "/start.zst", "/state.zst", ""] { try repository.remove(id + name) }
-    }
-}
-
-extension History.Base {
-    /// The nodes' clocks may differ by a minute.
-    var isFromFuture: Bool { time.seconds > Moment.now.seconds + 60 }
 }

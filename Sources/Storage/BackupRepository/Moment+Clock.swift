@@ -5,6 +5,25 @@ import Glibc
 extension Moment {
     package static var now: Moment { Moment(seconds: time(nil)) }
 
+    /// Parses a span that ends now, such as `10m ago`, `2 hours ago` or `1h30m ago`.
+    package init?(ago text: String, now: Moment = .now) {
+        let units: [(names: [Substring], seconds: Int)] = [
+            (["s", "sec", "secs", "second", "seconds"], 1), (["m", "min", "mins", "minute", "minutes"], 60),
+            (["h", "hour", "hours"], 3600), (["d", "day", "days"], 86_400), (["w", "week", "weeks"], 604_800),
+        ]
+        guard let span = text.lowercased().wholeMatch(of: /\s*((?:[0-9]{1,7}\s*[a-z]+\s*){1,5})\sago\s*/)?.1 else {
+            return nil
+        }
+        var seconds: Int = now.seconds
+        for part in span.matches(of: /([0-9]+)\s*([a-z]+)/) {
+            guard let count = Int(part.1), let unit = units.first(where: { $0.names.contains(part.2) }) else {
+                return nil
+            }
+            seconds -= count * unit.seconds
+        }
+        self.init(seconds: max(0, seconds))
+    }
+
     /// Parses ISO 8601 with `T` or a space. Without `Z`, `UTC` or an offset, the time is in this machine's zone.
     package init?(_ text: String) {
         guard

@@ -1,45 +1,82 @@
 package import BlockingClient
 package import ClusterModel
+import SystemIO
 
 /// The history and the base backup from which a target is reached.
 package struct RestorePlan: Sendable {
-    package let history: History
+    /// What an operator asks for.
+    package struct Request: Sendable {
+        package var target: RestoreTarget
+        /// The only history and the only base backup to consider.
+        package var history: String?, base: String?
+
+        package init(_ target: RestoreTarget, history: String? = nil, base: String? = nil) {
+            self.target = target
+            self.history = history
+            self.base = base
+        }
+    }
+
+    /// A running master writes its next mark within this time.
+    private static let markSecondsMax: Int = MarkSchedule.intervalSecondsMax + 10
+
+    package var history: History
     package let base: History.Base
     package let target: RestoreTarget
+    /// An earlier base backup that leads to the target too.
+    package let alternative: History.Base?
 
-    /// - Parameters:
-    ///   - id: the only history to consider.
-    ///   - preferred: the history to choose if several have the target.
-    package init(
-        _ repository: Repository, target: RestoreTarget, history id: String? = nil, preferring preferred: String? = nil
-    )
-        throws(OperationFailure)
-    {
-        var candidates: [(history: History, base: History.Base)] = []
-        var windows: [String] = []
+    /// Waits if the target is a time that the next mark of a running master will cover.
+    package init(_ repository: Repository, _ request: Request, waiting: (String) -> Void) throws(OperationFailure) {
+        var histories: [History] = try History.all(in: repository, only: request.history)
+        let deadline: ContinuousClock.Instant = .now + .seconds(Self.markSecondsMax)
+        while .now < deadline, let index = histories.firstIndex(where: { Self.willCover(request.target, $0) }) {
+            waiting("waiting for the cluster to confirm that it has archived that moment")
+            SystemThread.pause(milliseconds: 1000)
+            histories[index] = try History(repository, id: histories[index].id) ?? histories[index]
+        }
+        try self.init(among: histories, request)
+    }
+
+    /// For a job of the master, whose own history is chosen if several have the target.
+    package init(current: History, _ request: Request) throws(OperationFailure) {
         // Histories reuse GTIDs, so a GTID from a live cluster means its own history.
-        let namesGTID = if case .time = target { false } else { target != .latest }
-        let histories = try repository.histories(only: id ?? (namesGTID ? preferred : nil))
+        let isTime: Bool = if case .time = request.target { true } else { false }
+        if request.history ?? current.id == current.id {
+            do throws(OperationFailure) {
+                try self.init(among: [current], request)
+                return
+            } catch {
+                guard isTime, request.history == nil else { throw error }
+            }
+        }
+        try self.init(among: try History.all(in: current.repository, only: request.history), request)
+    }
+
+    private init(among histories: [History], _ request: Request) throws(OperationFailure) {
+        var candidates: [(history: History, bases: [History.Base])] = []
+        var windows: [String] = []
         var latest: (time: Moment, id: String)?
-        for history in histories {
-            let bases = try history.bases()
+        for (history, bases) in zip(
+            histories, try histories.concurrentMap { history throws(OperationFailure) in try history.bases() })
+        {
             // A clock that was set back can make a history end before its own beginning.
-            let end = (
-                time: max(history.endTime, bases.first { !$0.isFromFuture }?.time ?? history.endTime), id: history.id
+            let end: (time: Moment, id: String) = (
+                max(history.endTime, bases.first { !$0.isFromFuture }?.time ?? history.endTime), history.id
             )
             latest = latest.flatMap { $0 > end ? $0 : nil } ?? end
             guard let first = bases.first else { continue }
-            let last = max(history.endTime, bases.last?.time ?? first.time)
             windows.append(
-                "history \(history.id) reaches from \(first.time.text) (\(first.position)) to \(last.text) (\(history.end))"
+                "history \(history.id) reaches from \(first.time.text) (\(first.position)) to \(history.endTime.text) (\(history.end))"
             )
-            let usable = bases.filter { Self.leads(from: $0, to: target, in: history) }
+            var usable: [History.Base] = bases.filter {
+                request.base ?? $0.name == $0.name && Self.leads(from: $0, to: request.target, in: history)
+            }
             // A base backup from a slow clock is later in the log than its time says.
-            let base = if case .time = target { usable.reversed().max { $0.time < $1.time } } else { usable.last }
-            if let base { candidates.append((history, base)) }
+            if case .time = request.target { usable.sort { $0.time < $1.time } }
+            if !usable.isEmpty { candidates.append((history, usable)) }
         }
-        if let own = candidates.first(where: { $0.history.id == preferred }) { candidates = [own] }
-        if target == .latest, let latest {
+        if request.target == .latest, request.base == nil, let latest {
             guard candidates.isEmpty || candidates.contains(where: { $0.history.id == latest.id }) else {
                 throw OperationFailure(
                     "the latest history \(latest.id) has no base backup; choose an earlier one with --history: \(windows.joined(separator: "; "))"
@@ -47,26 +84,29 @@ package struct RestorePlan: Sendable {
             }
             candidates.removeAll { $0.history.id != latest.id }
         }
-        guard candidates.count == 1, let chosen = candidates.first else {
-            let problem =
+        guard candidates.count == 1, let (history, bases) = candidates.first, let base = bases.last else {
+            let problem: String =
                 candidates.isEmpty
-                ? "the repository cannot restore that moment"
+                ? "the repository cannot restore that moment\(request.base.map { " from the base backup \($0)" } ?? "")"
                 : "several histories have that moment; choose one with --history"
-            throw OperationFailure(
-                "\(problem): "
-                    + (windows.isEmpty
-                        ? "it has no base backup\(id.map { " of history \($0)" } ?? "")"
-                        : windows.joined(separator: "; ")))
+            let none: String = "it has no base backup\(request.history.map { " of history \($0)" } ?? "")"
+            throw OperationFailure("\(problem): " + (windows.isEmpty ? none : windows.joined(separator: "; ")))
         }
-        history = chosen.history
-        base = chosen.base
-        self.target = target
+        self.history = history
+        self.base = base
+        target = request.target
+        alternative = bases.dropLast().last
+    }
+
+    private static func willCover(_ target: RestoreTarget, _ history: History) -> Bool {
+        guard case .time(let moment) = target, case let now = Moment.now.seconds else { return false }
+        return history.endTime < moment && moment.seconds <= now + 2 && now - history.endTime.seconds <= markSecondsMax
     }
 
     private static func leads(from base: History.Base, to target: RestoreTarget, in history: History) -> Bool {
         switch target {
         case .latest: true
-        case .time(let moment): base.time <= moment && moment <= max(history.endTime, base.time)
+        case .time(let moment): base.time <= moment && moment <= history.endTime
         case .through(let gtid):
             base.position.gtid == gtid || base.position < Position(gtid) && Position(gtid) <= history.end
         case .before(let gtid): base.position < Position(gtid) && Position(gtid) <= history.end
@@ -89,4 +129,17 @@ package struct RestorePlan: Sendable {
 
     /// Whether nothing after this position is needed.
     package func isComplete(at position: Position) -> Bool { position.gtid.map { target == .through($0) } ?? false }
+
+    /// The number of transactions to replay. For a time, it assumes that writes were even.
+    package var estimatedTransactionCount: Int {
+        func count(upTo sequence: UInt64) -> Int { Int(clamping: sequence) - Int(clamping: base.position.sequence) }
+        switch target {
+        case .latest: return count(upTo: history.end.sequence)
+        case .through(let gtid), .before(let gtid): return count(upTo: gtid.sequence)
+        case .time(let moment):
+            let share: Double =
+                Double(moment.seconds - base.time.seconds) / Double(max(1, history.endTime.seconds - base.time.seconds))
+            return Int(Double(count(upTo: history.end.sequence)) * min(1, max(0, share)))
+        }
+    }
 }

@@ -10,11 +10,11 @@ create_shop
 eventually 60 has_base
 ddbnode backup create "$node" >/dev/null
 for id in 1 2 3; do order $id; done
-eventually 10 sh -c "zstd -dc repository/*/*/state.zst | grep -x end=$(status_of 1 applied)"
+eventually 10 sh -c "ls repository/*/*/marks | grep -F .$(status_of 1 applied)."
 stop TERM 1
 
 say "stock tools"
-awk '/^```/ { inside = $0 == "```shell" && ++count == 5; next } inside' "$root/Docs/Backup.md" | sed "s#/mnt/backup/cluster-ddb/HISTORY#$(echo "$work"/repository/*/*)#" >block.sh
+awk '/^```/ { inside = $0 == "```shell" && ++count == 8; next } inside' "$root/Docs/Backup.md" | sed "s#/mnt/backup/cluster-ddb/HISTORY#$(echo "$work"/repository/*/*)#" >block.sh
 mkdir stock
 (cd stock && bash -e ../block.sh >../stock.log 2>&1) || fail "the manual's commands failed"
 expect 3 restored stock "source stock/replay.sql
@@ -27,13 +27,18 @@ damaged() {
     [ -z "$(ls -A partial 2>/dev/null)" ] || fail "a failed restore left files"
     rm -r repository && cp -a sound repository
 }
-mapfile -t segments < <(find repository -path '*/log/*' -type f | sort | tail -n 3)
+mapfile -t segments < <(find repository -path '*/log/level-0/*' -type f | sort | tail -n 3)
 part=$(find repository -name 00000000.zst | sort | tail -n 1)
 rm "${segments[1]}"; damaged 'are missing'
 rm "${segments[2]}"; damaged 'are missing'
 truncate -s -3 "${segments[1]}"; damaged 'truncated or altered'
 cp "${segments[0]}" "${segments[1]}"; damaged 'does not have the transactions'
 rm "$part"; damaged 'is missing'
+rm "$part"
+earlier=$(ddbnode restore "${repository[@]}" --data partial 2>&1 | grep -oP -- '--base \K\S+' || true)
+ddbnode restore "${repository[@]}" --data earlier --base "$earlier" >/dev/null
+expect 3 restored earlier 'SELECT COUNT(*) FROM shop.orders'
+cp -a "sound/${part#repository/}" "$part"
 printf X | dd of="$part" bs=1 seek=5000 conv=notrunc status=none; damaged 'truncated or altered'
 damaged 'cannot restore that moment' --to 2099-01-01T00:00:00Z
 damaged 'cannot restore that moment' --to-gtid 0-1-99999
@@ -59,6 +64,15 @@ eventually 60 sh -c "grep -A 99 'starts a new history' node1.log | grep 'a base 
 order 5
 ddbnode restore "${repository[@]}" --data after >/dev/null
 expect 5 restored after 'SELECT COUNT(*) FROM shop.orders'
+stop TERM 1
+
+say "a share that is not mounted"
+mv repository share && mkdir repository
+start_alone
+eventually 30 reports 'check that it is mounted'
+[ -z "$(ls -A repository)" ] || fail "the node has written under the mount point"
+ddbnode backup create "$node" --new-repository >/dev/null
+eventually 30 has_base
 stop TERM 1
 
 say "another cluster"

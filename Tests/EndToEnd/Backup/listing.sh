@@ -9,9 +9,9 @@ start_node 1
 eventually 60 has_base
 new -e 'CREATE DATABASE d; CREATE TABLE d.t (id INT PRIMARY KEY); INSERT INTO d.t VALUES (4711)'
 eventually 30 is_archived 1
-directory=$AWS_ENDPOINT_URL/bucket/paged/cluster-ddb/$(status_of 1 backup.history)/log/000000000000
+directory=$AWS_ENDPOINT_URL/bucket/paged/cluster-ddb/$(status_of 1 backup.history)/log/level-0
 stop TERM 1
 curl --fail --silent --show-error --aws-sigv4 aws:amz:us-east-1:s3 --user "$AWS_ACCESS_KEY_ID:$AWS_SECRET_ACCESS_KEY" \
-    --header 'x-amz-content-sha256: UNSIGNED-PAYLOAD' --request PUT --data x "$directory/0-other-[1-1100]"
+    --header 'x-amz-content-sha256: UNSIGNED-PAYLOAD' --request PUT --data x "$directory/00000000000000000000~other-[1-1100]"
 ddbnode restore "${repository[@]}" --data paged >/dev/null
 expect 4711 restored paged 'SELECT id FROM d.t'

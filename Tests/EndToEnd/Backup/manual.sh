@@ -46,6 +46,7 @@ moment=$(date -u -d "@$second" +%FT%TZ)
 eventually 5 is_past $second
 new -e 'DROP TABLE shop.visits'
 expect drop ddbnode log search "$node" --table shop.visits --kind ddl
+eventually 60 grep 'a backup job has ended.*drill.*succeeded' node2.log node3.log
 expect '200 rows' ddbnode restore-table "$node" shop.visits --to "$moment" --as shop.visits
 ddbnode verify "$node" >/dev/null
 expect ddbnode_backup_last_restorable_time curl --silent "http://127.0.0.1:$((port + 200))/metrics"
@@ -53,7 +54,7 @@ expect 'Backups can restore' ddbnode status "$node"
 if [ -d repository ] && grep -rq 'shop' repository; then fail "the repository is readable"; fi
 
 destroy_cluster
-page 4
+page 7
 start_cluster
 [ "$(new -e "$checksums")" = "$before" ] || fail "the restored cluster differs"
 expect ENABLED new -e "SELECT STATUS FROM information_schema.EVENTS WHERE EVENT_NAME = 'tick'"

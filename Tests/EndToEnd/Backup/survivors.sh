@@ -32,7 +32,7 @@ eventually 30 is_archived
 say "a wrong key"
 (umask 077 && openssl rand -hex 32 >other.key)
 refuse 'has another key' ddbnode restore --repository "$DDBNODE_BACKUP_REPOSITORY" --key-file other.key --data partial
-refuse 'give its key file' ddbnode backup list --repository "$DDBNODE_BACKUP_REPOSITORY"
+refuse 'give its key file' env -u DDBNODE_BACKUP_KEY_FILE ddbnode backup list --repository "$DDBNODE_BACKUP_REPOSITORY"
 
 say "an interrupted drill"
 ddbnode backup verify "${repository[@]}" --scratch scratch >verify.log 2>&1 &

@@ -28,6 +28,9 @@ CREATE SEQUENCE s; CREATE TABLE Numbered (id INT PRIMARY KEY DEFAULT NEXTVAL(s),
 CREATE TABLE derived (id INT PRIMARY KEY, hidden INT INVISIBLE DEFAULT 7, twice INT AS (2 * id) STORED, body TEXT, p POINT, FULLTEXT (body), CHECK (id > 0));
 INSERT INTO derived (id, body, p) VALUES (1, 'one', POINT(1, 2));
 CREATE TABLE parted (id INT PRIMARY KEY, f FLOAT, b BIT(3)) WITH SYSTEM VERSIONING PARTITION BY HASH (id) PARTITIONS 2;
+CREATE TABLE `odd, one` (id INT PRIMARY KEY, e ENUM('👍', '?', 'a''b,(') DEFAULT '👍', s SET('😀', 'x'), v VARCHAR(9) DEFAULT '😀é', b BINARY(2) DEFAULT 0xC0FF,
+    u VARCHAR(9) CHARSET utf16 DEFAULT '😀', n VARCHAR(20) DEFAULT CONCAT('INV-', NEXTVAL(s)) COMMENT 'no') CHARSET utf8mb4 WITH SYSTEM VERSIONING;
+REPLACE INTO `odd, one` (id, s) VALUES (1, 1), (1, 3);
 INSERT INTO parted VALUES (1, 1.2345678, 5), (2, 0, 0); UPDATE parted SET b = 1 WHERE id = 2;
 SQL
 # The node refuses to create this table, which an earlier release accepted.
@@ -44,10 +47,15 @@ CREATE TABLE child (p INT, w INT AS (p + 1), KEY (w), FOREIGN KEY (p) REFERENCES
 INSERT INTO parent VALUES (11, 11), (12, 1) ON DUPLICATE KEY UPDATE id = 100;
 SQL
 expect 'base backup of' env DDBNODE_CONFIG=node.json DDBNODE_ROLE=master ddbnode backup list --repository "$DDBNODE_BACKUP_REPOSITORY/"
-contents='SELECT at FROM days; SELECT * FROM numbered;  SELECT id, hidden, twice, body, ST_ASTEXT(p) FROM derived; SELECT id, f + 0e0, b + 0, row_end FROM parted FOR SYSTEM_TIME ALL ORDER BY 1, 3'
+# shellcheck disable=SC2016
+contents='SELECT at FROM days; SELECT * FROM numbered;  SELECT id, hidden, twice, body, ST_ASTEXT(p) FROM derived; SELECT id, f + 0e0, b + 0, row_end FROM parted FOR SYSTEM_TIME ALL ORDER BY 1, 3;
+    SELECT *, row_start, row_end, DEFAULT(e), DEFAULT(v), HEX(DEFAULT(b)), DEFAULT(u) FROM `odd, one` FOR SYSTEM_TIME ALL ORDER BY row_end'
+printf 'CREATE TABLE gr\xf6\xdfe (id INT) PARTITION BY KEY (id) PARTITIONS 2; ALTER TABLE gr\xf6\xdfe TRUNCATE PARTITION p0' | new --default-character-set=latin1 shop
+expect truncate ddbnode log search "$node" --table shop.größe --kind truncate
+expect insert ddbnode log search "$node" --table 'shop.odd, one'
 before=$(new shop -e "$contents")
 new --comments -e '/*!40000 DROP DATABASE IF EXISTS Shop */'
 gtid=$(ddbnode log search "$node" --table SHOP.Numbered --kind drop | awk '/drop/ { print $2 }')
-for table in Numbered derived parted days; do ddbnode restore-table "$node" Shop.$table --before-gtid "$gtid" --as shop.$table; done
+for table in Numbered derived parted days 'odd, one'; do ddbnode restore-table "$node" "Shop.$table" --before-gtid "$gtid" --as "shop.$table"; done
 expect backup.scratch cat starts
 [ "$(new shop -e "$contents")" = "$before" ] || fail "the tables differ"

@@ -22,6 +22,7 @@ for number in 2 3; do cp -a "$work/db1" "$work/db$number"; done
 sed -i 's/^10.77.0.1 /127.0.1.1 /' "$work/db1/etc/hosts"
 
 create_network
+mkdir "$work/share"
 leaders=()
 
 for number in 1 2 3; do
@@ -34,6 +35,7 @@ for number in 1 2 3; do
         echo $BASHPID >"$cgroup/cgroup.procs"
         exec unshare --cgroup --pid --fork --mount-proc sh -c 'mount -t cgroup2 none /sys/fs/cgroup && exec "$@"' sh \
             systemd-nspawn --quiet --boot --keep-unit --register=no --resolv-conf=off --link-journal=no --machine="$network-$number" --directory="$work/db$number" \
+            --bind="$work/share:/mnt/backup" \
             --network-namespace-path="/run/netns/$network-$number" </dev/null >"$work/db$number.log" 2>&1
     ) &
     eventually 30 pgrep --parent $! --exact systemd-nspawn
@@ -86,6 +88,27 @@ on 2 ddbnode join "$(on 3 ddbnode token create | token_in)" --listen db2:7001 --
 eventually 30 on 2 ddbnode status
 expect 2 sql 1 2 'INSERT INTO shop.t VALUES (2); SELECT COUNT(*) FROM shop.t'
 on 2 ddbnode verify /var/lib/ddbnode
+
+say "a destroyed cluster comes back with one command a machine"
+for number in 1 2 3; do
+    on $number sh -c 'install -d -o ddbnode -g ddbnode /mnt/backup && mkdir -p /etc/systemd/system/ddbnode.service.d'
+    on $number sh -c 'printf "[Service]\nReadWritePaths=/mnt/backup\nEnvironment=DDBNODE_BACKUP_REPOSITORY=/mnt/backup\n" >/etc/systemd/system/ddbnode.service.d/first.conf'
+    on $number sh -c 'systemctl daemon-reload && systemctl restart ddbnode'
+    eventually 90 on $number ddbnode status
+done
+eventually 90 on 1 sh -c 'ddbnode status | grep "The last drill was"'
+password=$(on 1 cat /etc/ddbnode/admin.password)
+for number in 1 2 3; do
+    on $number systemctl kill --signal=KILL ddbnode
+    on $number sh -c 'systemctl disable --now ddbnode; rm -rf /var/lib/ddbnode /srv/ddbnode /etc/ddbnode /etc/systemd/system/ddbnode.service.d /run/systemd/system/ddbnode.service.d'
+    on $number systemctl daemon-reload
+done
+token=$(on 1 ddbnode init --listen db1:7001 --memory 1G --restore --repository /mnt/backup | token_in)
+for number in 2 3; do on $number ddbnode join "$token" --listen "db$number:7001" --memory 1G; done
+on 1 sh -c "umask 077 && echo $password >/etc/ddbnode/admin.password"
+expect 2 sql 2 3 'SELECT COUNT(*) FROM shop.t'
+on 3 ddbnode switchover --to 3 --yes
+eventually 90 on 3 sh -c 'ddbnode status >/tmp/status && grep "The last drill was" /tmp/status'
 
 say "removal keeps the data"
 expect 'were kept' on 1 dpkg --purge ddbnode

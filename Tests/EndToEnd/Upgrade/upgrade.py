@@ -141,6 +141,10 @@ def meet_early_release(commit: str, new: str) -> None:
     print(f"{commit}: a node that meets it says so", flush=True)
 
 
+def repository_format(repository: Path) -> str:
+    return dict(line.split("=") for line in (repository / "ddbnode-repository").read_text().splitlines())["format"]
+
+
 def restore_and_compare(nodes: Cluster, binary: str, repository: Path, acknowledged: set[int]) -> None:
     """The old release's base backup and the archive that both releases wrote restore to every acknowledged row."""
     master = nodes.master()
@@ -158,8 +162,12 @@ def restore_and_compare(nodes: Cluster, binary: str, repository: Path, acknowled
 def roll_forward(commit: str, new: str) -> None:
     """The two releases replicate, forward writes, elect and give snapshots, in both directions."""
     old = release_binary(commit)
-    with cluster({**SETTINGS, "cluster": {"secret": "the secret of these nodes"}}) as nodes:
-        repository = nodes.home / "repository"
+    with cluster(dict(SETTINGS)) as nodes:
+        repository, secret = nodes.home / "repository", nodes.home / "secret"
+        # The releases read this file differently.
+        secret.write_text("\ufeffthe secret of these nodes\n\n")
+        secret.chmod(0o600)
+        nodes.settings["cluster"] = {"secretFile": str(secret)}
         if commit != "0543cd3":
             nodes.settings["backup"] = {"repository": str(repository)}
         writer = found(nodes, old)
@@ -205,8 +213,10 @@ def roll_forward(commit: str, new: str) -> None:
         replace(third, new)
         settle()
         crash_master()
+        require("backup" not in nodes.settings or repository_format(repository) == "1", "the repository's format rose too early")
         replace(first, new)
         settle()
+        wait("the repository has format 2", lambda: "backup" not in nodes.settings or repository_format(repository) == "2")
         wait("all nodes use the new protocol", lambda: all(node.status()["protocol.cluster"] == node.status()["protocol"] for node in nodes.nodes))
         writer.finish()
         writer.require_nothing_lost()

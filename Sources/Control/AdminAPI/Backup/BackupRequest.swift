@@ -2,14 +2,20 @@ package import ClusterModel
 
 /// The word after `.backup`.
 package enum BackupAction: String, Sendable {
-    case status, create, search
+    case status, create, search, drill
+    case archiveEnd = "archive-end"
     case restoreTable = "restore-table"
 }
 
-/// A request to the master's backup service. Each but `status` starts a job.
+/// A request to a node's backup service. Each but `status` and `archiveEnd` starts a job.
 package enum BackupRequest: Equatable, Sendable {
     case status(job: String)
-    case create
+    /// A slave asks its master how far the archive reaches.
+    case archiveEnd
+    /// The master asks a slave for a drill.
+    case drill(history: String)
+    /// `isNewRepository` allows a new repository in a location that has lost the cluster's.
+    case create(isNewRepository: Bool)
     case search(LogQuery)
     case restoreTable(TableRestoreRequest)
 
@@ -18,7 +24,9 @@ package enum BackupRequest: Equatable, Sendable {
         let fields: [String: String] = CommandMessage.fields(in: message)
         switch action {
         case .status: self = .status(job: fields["job"] ?? "")
-        case .create: self = .create
+        case .archiveEnd: self = .archiveEnd
+        case .drill: self = .drill(history: fields["history"] ?? "")
+        case .create: self = .create(isNewRepository: fields["new_repository"] != nil)
         case .search:
             let since: Moment? = fields["since"].flatMap(parseTime)
             let limit: Int = fields["limit"].flatMap { Int($0) } ?? 100
@@ -35,7 +43,9 @@ package enum BackupRequest: Equatable, Sendable {
     package var command: AdminCommand {
         switch self {
         case .status(let job): return .backup(.status, message: CommandMessage.encode(fields: ["job": job]))
-        case .create: return .backup(.create, message: "")
+        case .archiveEnd: return .backup(.archiveEnd, message: "")
+        case .drill(let history): return .backup(.drill, message: CommandMessage.encode(fields: ["history": history]))
+        case .create(let isNew): return .backup(.create, message: CommandMessage.encode(fields: ["new_repository": isNew ? "yes" : nil]))
         case .search(let query):
             let fields: KeyValuePairs<String, String?> = [
                 "table": query.table, "kind": query.kind, "since": query.since?.text, "limit": "\(query.limit)",

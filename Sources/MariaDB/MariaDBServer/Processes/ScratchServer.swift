@@ -6,8 +6,10 @@ import SystemIO
 package final class ScratchServer {
     private static let startSilenceMs: UInt64 = 1_800_000
     private static let stopTimeoutMs: UInt64 = 3_600_000
+    /// The length that the private directory and the socket's name add to a path.
+    private static let socketSuffixBytes: Int = 40
 
-    /// A private directory for the socket. It is in `/tmp`, because a socket's path must be short.
+    /// A private directory for the socket and the log.
     private let directory: String
     private let process: ServerProcess
 
@@ -16,21 +18,25 @@ package final class ScratchServer {
     /// Blocks until the server accepts connections.
     ///
     /// - Parameters:
+    ///   - work: a directory for temporary files. `/tmp` takes its place if its path is too long for a socket.
     ///   - settings: the options with which the files were written.
     ///   - options: further arguments, which override the settings.
+    ///   - variables: changes to the environment.
     package init(
-        _ programs: MariaDBPrograms, datadir: String, settings: [ServerSetting], options: [String]
+        _ programs: MariaDBPrograms, datadir: String, work: String, settings: [ServerSetting], options: [String], variables: [String: String?] = [:]
     ) throws(MariaDBServerError) {
-        let directory: String = try System.attempt("create a directory in", "/tmp") { () throws(SystemError) in
-            try FileTree.createTemporary(prefix: "ddbnode-scratch", in: "/tmp")
+        let parent: String = work.utf8.count + Self.socketSuffixBytes <= ServerPaths.socketPathBytesMax ? work : "/tmp"
+        let directory: String = try System.attempt("create a directory in", parent) { () throws(SystemError) in
+            try FileTree.createTemporary(prefix: "ddbnode-scratch", in: parent)
         }
         let isolation: [String] = [
             "--datadir=\(datadir)", "--socket=\(directory)/socket", "--pid-file=\(directory)/pid", "--skip-networking",
             "--skip-log-bin", "--skip-slave-start", "--event-scheduler=OFF", "--loose-feedback=OFF",
         ]
         do throws(MariaDBServerError) {
-            let arguments: [String] = ServerSetting.arguments(for: settings) + isolation + options
-            process = try ServerProcess(programs, arguments, in: ".", log: try ServerLog(path: directory + "/log"))
+            process = try ServerProcess(
+                programs, ServerSetting.arguments(for: settings) + isolation + options, secretsOf: settings, secretsFile: directory + "/secrets.cnf",
+                variables: variables, in: ".", log: try ServerLog(path: directory + "/log"))
         } catch {
             try? FileTree.remove(directory)
             throw error

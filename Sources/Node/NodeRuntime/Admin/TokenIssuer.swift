@@ -8,9 +8,13 @@ import NodeConfig
 import NodeCore
 import NodeLogging
 import Replication
+import SystemIO
 
 /// Implements `.token` and `.join`.
 @LoopActor struct TokenIssuer {
+    /// A longer file is a system's list of CAs, which the joining machine has too.
+    private static let fileBytesMax: Int = 64 << 10
+
     let context: NodeContext
 
     private var settings: NodeSettings { context.settings }
@@ -66,12 +70,15 @@ import Replication
         case .valid: break
         }
         guard let master, databaseVersion != "-" else { throw ReplyError(.notReady, "the cluster is starting, or has no master now") }
-        let grant = JoinGrant(
+        var grant = JoinGrant(
             issuerProof: proof, secret: secret.bytes, master: master,
             memberAddresses: context.membership.configuration.members.map(\.address.description), unixTimeMs: Int(WallClock.unixTimeMs()),
             protocols: Int(ProtocolVersion.oldestSupported.number)...Int(ProtocolVersion.newestSupported.number), databaseVersion: databaseVersion,
             settings: settings.sharedSettingsJSON,
             databaseOptions: Dictionary(settings.database.options.map { ($0.name, $0.value) }) { first, _ in first })
+        for (key, path, _) in BackupSettings.fileKeys {
+            grant.files[key] = settings.backup[keyPath: path].flatMap { try? FileIO.readAll($0, bytesMax: Self.fileBytesMax) }
+        }
         return .table(grant.table)
     }
 }

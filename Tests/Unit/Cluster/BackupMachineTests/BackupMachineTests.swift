@@ -11,6 +11,8 @@ private struct Node {
     var epoch = Epoch.first
     var seconds = start
     var hasRunningJob = false
+    var storeTrouble: String?
+    var baseSeconds = 1000
 
     var now: Moment { Moment(seconds: seconds) }
     var end: ArchiveEnd { ArchiveEnd(position: Position(GTID(domain: 0, server: 1, sequence: 7)), time: now) }
@@ -18,15 +20,18 @@ private struct Node {
 
     var conditions: BackupConditions {
         BackupConditions(
-            duty: duty, epoch: epoch, nowMs: seconds * 1000, now: now, intervals: BackupIntervals(baseSeconds: 1000, drillSeconds: 5000),
-            hasRunningJob: hasRunningJob)
+            duty: duty, epoch: epoch, nowMs: seconds * 1000, now: now,
+            intervals: BackupIntervals(baseSeconds: baseSeconds, drillSeconds: 5000, keepSeconds: 604_800),
+            hasRunningJob: hasRunningJob, storeTrouble: storeTrouble)
     }
 
-    /// A master that archives, and has just taken a base backup.
+    /// A master that archives, and has just taken a base backup, drilled it and compacted its log.
     static func archiving() -> Node {
         var node = Node()
         node.tick()
-        node.open(bases: [node.now])
+        node.open(bases: [node.now], drill: node.now)
+        node.tick()
+        node.machine.tidyingEnded(.done)
         return node
     }
 
@@ -39,16 +44,26 @@ private struct Node {
         machine.repositoryAnswered(answer, conditions)
     }
 
-    @discardableResult mutating func open(_ id: String = "h", bases: [Moment] = [], isInLog: Bool = true) -> [BackupMachine.Action] {
-        answer(.opened(history: id, end, HistoryContents(baseTimes: bases, lastDrill: nil), isInLog: isInLog))
+    @discardableResult mutating func open(_ id: String = "h", bases: [Moment] = [], drill: Moment? = nil, obstacle: String? = nil) -> [BackupMachine
+        .Action]
+    {
+        answer(.opened(history: id, end, HistoryContents(baseTimes: bases, lastDrill: drill), obstacle: obstacle))
+    }
+
+    mutating func review(isOutdated: Bool = false) {
+        answer(.reviewed(history: "h", HistoryContents(baseTimes: [Moment(seconds: Node.start)], lastDrill: nil, isOutdated: isOutdated)))
+    }
+
+    mutating func write(_ sequence: UInt64) {
+        machine.archiveAdvanced(to: ArchiveEnd(position: Position(GTID(domain: 0, server: 1, sequence: sequence)), time: now))
     }
 }
 
 struct BackupMachineTests {
     private static let firstRequests: [(BackupConditions.Duty, Bool, [BackupMachine.Action])] = [
         (.none, false, []),
-        (.slave, false, [.send(.readEnd(toleratesFailure: true))]),
-        (.slave, true, [.send(.readEnd(toleratesFailure: true))]),
+        (.slave, false, [.send(.readEnd(toleratesFailure: true, checksRepository: true))]),
+        (.slave, true, [.send(.readEnd(toleratesFailure: true, checksRepository: true))]),
         (.pausedMaster, false, []),
         (.master, false, [.send(.open(replacing: nil))]),
         (.master, true, [.send(.readHistoryID)]),
@@ -64,17 +79,16 @@ struct BackupMachineTests {
         #expect(node.tick(after: 100, wasForced: wasForced) == [])
     }
 
-    @Test func `a new history gets a base backup at once, and later ones follow the schedule`() {
+    @Test func `a new history gets a base backup and a drill at once, and later ones follow the schedule`() {
         var node = Node()
         node.tick()
         #expect(node.open() == [.startArchiver])
-        #expect(node.tick(after: 1) == [.takeBase])
+        #expect(node.tick(after: 1) == [.takeBase, .tidy(expires: false)])
         #expect(node.machine.summary == "There is no base backup yet.")
         #expect(node.machine.baseRequested() == [])
         node.machine.baseEnded(error: nil, node.conditions)
-        #expect(node.tick(after: 499) == [.send(.review(mayExpire: true))])
-        #expect(node.tick(after: 1) == [.drill])
-        #expect(node.tick(after: 499) == [])
+        #expect(node.tick(after: 1) == [.send(.review), .drill])
+        #expect(node.tick(after: 998) == [])
         #expect(node.tick(after: 1) == [.takeBase])
     }
 
@@ -91,15 +105,23 @@ struct BackupMachineTests {
 
     @Test(arguments: ["a job", "a base backup", "a drill"])
     func `retention waits while objects are in use`(user: String) {
-        var node = Node.archiving()
+        var node = user == "a drill" ? Node() : Node.archiving()
         switch user {
         case "a job": node.hasRunningJob = true
         case "a base backup": _ = node.machine.baseRequested()
         default:
-            #expect(node.tick(after: 500).contains(.drill))
-            node.answer(.reviewed(history: "h", HistoryContents(baseTimes: [Moment(seconds: Node.start)], lastDrill: nil)))
+            node.tick()
+            node.open(bases: [node.now])
+            #expect(node.tick().contains(.drill))
+            node.machine.tidyingEnded(.done)
         }
-        #expect(node.tick(after: 30) == [.send(.review(mayExpire: false))])
+        #expect(node.tick(after: 30) == [.send(.review)])
+        node.review()
+        #expect(node.tick(after: 1) == [])
+        node.hasRunningJob = false
+        node.machine.baseEnded(error: nil, node.conditions)
+        node.machine.drillEnded(history: "h", error: nil, node.conditions)
+        #expect(node.tick(after: 1).contains(.tidy(expires: true)))
     }
 
     @Test(arguments: ["lost transactions", "purged", "no longer has", "promoted by force"])
@@ -107,17 +129,17 @@ struct BackupMachineTests {
         var node = cause == "purged" || cause == "no longer has" ? Node.archiving() : Node()
         node.tick(after: 30, wasForced: cause == "promoted by force")
         switch cause {
-        case "lost transactions": node.open(isInLog: false)
+        case "lost transactions": node.open(obstacle: "the cluster has lost transactions")
         case "promoted by force": node.answer(.historyID("h"))
         case "no longer has": #expect(node.answer(.reviewed(history: "h", nil)).first == .stopArchiver)
         default:
             node.answer(.reviewed(history: "h", HistoryContents(baseTimes: [], lastDrill: nil)))
             #expect(node.machine.archiverFoundGap(node.conditions).first == .stopArchiver)
         }
-        #expect(node.health?.contains(cause) == true && node.machine.lastRestorable == nil)
+        #expect(node.health?.contains(cause) == true && node.machine.restorable == nil)
         #expect(node.tick() == [.send(.open(replacing: "h"))])
         node.open("new")
-        #expect(node.tick() == [.takeBase] && node.machine.isChainBroken)
+        #expect(node.tick() == [.takeBase, .tidy(expires: false)] && node.machine.isChainBroken)
         node.machine.baseEnded(error: nil, node.conditions)
         #expect(node.health == nil && node.machine.history == "new")
     }
@@ -165,19 +187,87 @@ struct BackupMachineTests {
         #expect(silent.health == "Nothing is archived, because the repository does not answer.")
         slave.duty = .slave
         let end = slave.end
-        slave.tick(after: 61)
+        slave.tick(after: 76)
         slave.answer(.end(end))
         #expect(slave.health?.hasSuffix("check that the master has the same backup settings.") == true)
-        #expect(slave.tick(after: 2) == [.send(.readEnd(toleratesFailure: false))])
+        #expect(slave.tick(after: 5) == [.send(.readEnd(toleratesFailure: false, checksRepository: false))])
     }
 
     @Test func `an operator's drill clears a failed one`() {
         var node = Node.archiving()
         node.tick(after: 500)
         node.machine.archiveAdvanced(to: node.end)
-        node.machine.drillEnded(error: "damaged", node.conditions)
+        node.machine.drillEnded(history: "h", error: "damaged", node.conditions)
         #expect(node.health == "The last restore drill has failed: damaged.")
         node.answer(.reviewed(history: "h", HistoryContents(baseTimes: [Moment(seconds: Node.start)], lastDrill: node.now)))
         #expect(node.health == nil)
+    }
+
+    @Test func `a failed drill is followed by one new base backup`() {
+        var node = Node.archiving()
+        let takesBase = (1...2).map { _ in
+            node.machine.drillEnded(history: "h", error: "damaged", node.conditions)
+            defer { node.machine.baseEnded(error: nil, node.conditions) }
+            return node.tick(after: 1).contains(.takeBase)
+        }
+        #expect(takesBase == [true, false])
+    }
+
+    @Test func `a changed environment is followed by a base backup`() {
+        var node = Node.archiving()
+        node.tick(after: 30)
+        node.review(isOutdated: true)
+        #expect(node.tick(after: 1) == [.takeBase])
+        node.machine.baseEnded(error: nil, node.conditions)
+        #expect(!node.tick(after: 1).contains(.takeBase))
+    }
+
+    @Test func `only a moment that the store knows to be complete is reported as restorable`() {
+        var node = Node()
+        node.tick()
+        node.open()
+        node.tick(after: 5)
+        node.machine.baseEnded(error: nil, node.conditions)
+        let based = node.now
+        #expect(node.machine.restorable == nil)
+        node.seconds += 50
+        node.machine.archiveAdvanced(to: ArchiveEnd(position: node.end.position, time: based, checkedAt: node.now))
+        #expect(node.machine.restorable == based...based && node.health == nil)
+    }
+
+    @Test func `compaction follows every 32 segments, one run at a time`() {
+        var node = Node.archiving()
+        for sequence: UInt64 in 8...38 { node.write(sequence) }
+        #expect(node.tick() == [])
+        node.write(39)
+        #expect(node.tick() == [.tidy(expires: false)])
+        for sequence: UInt64 in 40...80 { node.write(sequence) }
+        #expect(node.tick() == [])
+        node.machine.tidyingEnded(.failed("broken"))
+        #expect(node.health == "Old backups cannot be compacted or deleted: broken." && node.tick() == [.tidy(expires: false)])
+    }
+
+    @Test(arguments: [(BackupConditions.Duty.master, false, 25), (.master, true, 2880), (.slave, false, 24)])
+    func `a node looks at its store once an hour, and a master every 30 seconds under writes`(
+        duty: BackupConditions.Duty, hasWrites: Bool, count: Int
+    ) {
+        var node = duty == .master ? Node.archiving() : Node()
+        node.duty = duty
+        node.baseSeconds = 100_000
+        var looks = 0
+        for second in 1...86_400 {
+            node.write(hasWrites ? UInt64(7 + second) : 7)
+            for case .send(let request) in node.tick(after: 1) {
+                if request == .review { node.review() } else { node.answer(.end(node.end)) }
+                if request != .readEnd(toleratesFailure: false, checksRepository: false) { looks += 1 }
+            }
+        }
+        #expect(abs(looks - count) <= 1)
+    }
+
+    @Test func `health reports a store whose requests are being repeated`() {
+        var node = Node.archiving()
+        node.storeTrouble = "status 503"
+        #expect(node.health == "Backups do not work: status 503.")
     }
 }

@@ -54,7 +54,8 @@ struct MessageTests {
         let gtid = GTID(domain: 0, server: 1, sequence: 5)
         let time = "313937302d30312d30325430303a30303a30305a"
         let requests: [(BackupRequest, BackupAction, String)] = [
-            (.create, .create, ""), (.status(job: "j"), .status, "6a6f62,6a"),
+            (.create(isNewRepository: false), .create, ""), (.archiveEnd, .archiveEnd, ""), (.drill(history: "h"), .drill, "686973746f7279,68"),
+            (.status(job: "j"), .status, "6a6f62,6a"),
             (.search(LogQuery(table: nil, kind: nil, since: moment, limit: 9)), .search, "73696e6365,\(time)/6c696d6974,39"),
             (restore(.time(moment)), .restoreTable, names + time),
             (restore(.before(gtid)), .restoreTable, names + "6265666f726520302d312d35"),

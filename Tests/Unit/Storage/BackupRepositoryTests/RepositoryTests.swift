@@ -1,6 +1,7 @@
 import BlockingClient
 import ClusterModel
 import Digests
+import NodeConfig
 import StatementGate
 import Synchronization
 import Testing
@@ -11,22 +12,48 @@ struct RepositoryTests {
     private let store = MemoryStore()
     private let key = Array("0123456789abcdef".utf8)
 
-    private func open(key: [UInt8]?) throws -> Repository { try Repository(store, location: "memory", key: key, creatingFor: ("ddb", "id")) }
+    private func open(key: [UInt8]?, format: Repository.Format = .second) throws -> Repository {
+        try Repository(store, location: "memory", key: key.map(Secret.init(trimming:)), founder: .init(name: "ddb", id: "id", format: format))
+    }
 
     @Test func `an encrypted object opens only unchanged, under its name and with its key`() throws {
         let repository = try open(key: key)
         try repository.write("a", [1, 2, 3])
         #expect(try repository.read("a") == [1, 2, 3])
-        let object = try #require(store.get("cluster-ddb/a"))
-        store.put("cluster-ddb/b", object)
+        let object = try #require(try store.get("cluster-ddb/a"))
+        try store.put("cluster-ddb/b", object)
         #expect(throws: OperationFailure.self) { try repository.read("b") }
         for index in object.indices {
             var altered = object
             altered[index] ^= 1
-            store.put("cluster-ddb/a", altered)
+            store.objects.withLock { $0["cluster-ddb/a"] = altered }
             #expect(throws: OperationFailure.self) { try repository.read("a") }
         }
         for other in [nil, key.reversed()] as [[UInt8]?] { #expect(throws: OperationFailure.self) { try open(key: other) } }
+    }
+
+    @Test(arguments: [Repository.Format.first, .second])
+    func `a key file may have a byte order mark and blank lines, which format 1 counts`(format: Repository.Format) throws {
+        let edited = [0xEF, 0xBB, 0xBF] + key + Array("\r\n \n".utf8)
+        try open(key: edited, format: format).write("a", [1])
+        #expect(try open(key: edited).read("a") == [1])
+        #expect(((try? open(key: key)) != nil) == (format == .second))
+    }
+
+    @Test func `an environment omits secret options, and sizes do not outdate a backup`() {
+        let options = ["file_key_management_filekey": "hush", "loose_s3_secret_key": "hush", "default_password_lifetime": "9", "old_mode": ""]
+        var environment = ServerEnvironment(options: options)
+        (environment.timeZone, environment.plugins) = (.rules([0, 10, 255]), ["a.so", "b.so"])
+        #expect(environment.options.keys.sorted() == ["default_password_lifetime", "old_mode"])
+        #expect(ServerEnvironment(fields: Fields.decode(Fields.encode(environment.fields))) == environment)
+        #expect(ServerEnvironment(options: ["innodb_buffer_pool_size": "1G"]).replaysLike(ServerEnvironment(options: [:])))
+        #expect(!ServerEnvironment(options: ["old_mode": ""]).replaysLike(ServerEnvironment(options: [:])))
+    }
+
+    @Test func `a time can be a span before now`() {
+        let spans = ["10m ago": 600, "2 Hours ago": 7200, "1h30m ago": 5400, "1 day 1 s ago": 86_401]
+        for (text, seconds) in spans { #expect(Moment(ago: text, now: Moment(seconds: 100_000))?.seconds == 100_000 - seconds) }
+        for text in ["10m", "ago", "1 month ago", "-5m ago", "1.5h ago"] { #expect(Moment(ago: text) == nil) }
     }
 
     /// Source: the examples of https://docs.aws.amazon.com/AmazonS3/latest/API/sig-v4-header-based-auth.html
@@ -61,11 +88,17 @@ struct RepositoryTests {
             "CREATE USER u IDENTIFIED BY 'secret'": ["", "create"], "-- cleanup\nTRUNCATE t": ["d.t", "truncate"],
             "# a\n# b\nDROP TABLE t": ["d.t", "drop"], "/*!40000 DROP DATABASE IF EXISTS `shop`*/": ["shop.*", "drop"],
             "SET STATEMENT lock_wait_timeout=1 FOR ALTER ONLINE IGNORE TABLE t DROP c": ["d.t", "alter"],
+            "ALTER TABLE t TRUNCATE PARTITION p": ["d.t", "truncate alter"], "alter table t drop partition if exists p": ["d.t", "drop alter"],
+            "ALTER TABLE t EXCHANGE PARTITION p WITH TABLE x.u": ["d.t, x.u", "exchange alter"],
+            "ALTER TABLE t CONVERT PARTITION p TO TABLE u": ["d.t, d.u", "alter"],
+            "ALTER TABLE t ADD c INT, RENAME TO u": ["d.t, d.u", "alter rename"],
+            "ALTER TABLE t RENAME COLUMN a TO b": ["d.t", "alter"], "CREATE OR REPLACE TABLE t (a INT)": ["d.t", "create drop"],
+            "CREATE UNIQUE INDEX i ON t (a)": ["d.t", "create"], "DROP SEQUENCE IF EXISTS s, x.r": ["d.s, x.r", "drop"],
+            "RENAME TABLE a WAIT 1 TO b": ["d.a, d.b", "rename"],
         ]
         for (sql, change) in changes {
-            #expect(
-                LogSearch.definitionChange(LoggedStatement(Array(sql.utf8), database: "d", mode: .standard))
-                    == LogSearch.Change(table: change[0], kind: change[1]))
+            let found = LogSearch.definitionChange(LoggedStatement(Array(sql.utf8), database: "d", mode: .standard))
+            #expect([found?.text, found?.kinds.joined(separator: " ")] == change, "\(sql)")
         }
     }
 }

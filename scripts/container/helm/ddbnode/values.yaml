@@ -42,5 +42,8 @@ nodeSelector: {}
 tolerations: []
 podAnnotations: {}
 
+# A service account through which the platform gives the pods credentials for backups.
+serviceAccountName: ""
+
 # Further settings, such as {name: DDBNODE_TLS_CLIENTS, value: require}.
 extraEnv: []

@@ -19,6 +19,9 @@ spec:
       {{- end }}
     spec:
       automountServiceAccountToken: false
+      {{- with .Values.serviceAccountName }}
+      serviceAccountName: {{ quote . }}
+      {{- end }}
       # Service links could produce variables that begin with DDBNODE_.
       enableServiceLinks: false
       terminationGracePeriodSeconds: 120

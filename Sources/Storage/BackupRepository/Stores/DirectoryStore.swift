@@ -2,22 +2,11 @@ import BlockingClient
 import Glibc
 import SystemIO
 
-/// Named objects that appear completely or not at all. Every call blocks.
-protocol ObjectStore: Sendable {
-    func put(_ name: String, _ bytes: [UInt8]) throws(OperationFailure)
-    /// Returns nil if there is no such object.
-    func get(_ name: String) throws(OperationFailure) -> [UInt8]?
-    /// Returns the sorted names of the objects and directories in a directory.
-    func list(_ directory: String) throws(OperationFailure) -> [String]
-    /// Removes an object or an empty directory, if it exists.
-    func remove(_ name: String) throws(OperationFailure)
-}
-
-/// The limit on one object, which exceeds anything that a node writes.
-let objectBytesMax: Int = 64 << 20
-
+/// A directory, which is usually a mounted share.
 struct DirectoryStore: ObjectStore {
     let root: String
+
+    var recheckPausesMs: [Int] { [0] }
 
     private func failure(_ error: SystemError) -> OperationFailure {
         OperationFailure(
@@ -26,12 +15,16 @@ struct DirectoryStore: ObjectStore {
     }
 
     func put(_ name: String, _ bytes: [UInt8]) throws(OperationFailure) {
-        let path = root + "/" + name
-        let directory = String(path[..<(path.lastIndex(of: "/") ?? path.endIndex)])
-        let temporary = "\(directory)/.\(UInt64.random(in: 0 ... .max))"
+        // Without this check, objects would fill the local disk under the mount point of a share that has gone.
+        guard name == repositoryHeaderName || FileIO.exists(root + "/" + repositoryHeaderName) else {
+            throw OperationFailure("the repository \(root) has disappeared; check that it is mounted")
+        }
+        let path: String = root + "/" + name
+        let directory: String = String(path[..<(path.lastIndex(of: "/") ?? path.endIndex)])
+        let temporary: String = "\(directory)/.\(UInt64.random(in: 0 ... .max))"
         do throws(SystemError) {
             if !FileIO.exists(directory) { try FileIO.createDirectories(directory, mode: 0o700) }
-            let descriptor = open(temporary, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0o600)
+            let descriptor: Int32 = open(temporary, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0o600)
             guard descriptor >= 0 else { throw SystemError("open in \(directory)") }
             defer { close(descriptor) }
             try FileIO.write(bytes, to: descriptor)
@@ -49,18 +42,20 @@ struct DirectoryStore: ObjectStore {
         }
     }
 
-    func list(_ directory: String) throws(OperationFailure) -> [String] {
+    func list(_ directory: String, after name: String, continuing token: String?) throws(OperationFailure) -> ObjectPage
+    {
         do throws(SystemError) {
-            return try FileIO.entryNames(in: root + "/" + directory).filter { !$0.hasPrefix(".") }.sorted()
+            let names: [String] = try FileIO.entryNames(in: root + "/" + directory)
+            return ObjectPage(names: names.filter { !$0.hasPrefix(".") && $0 > name }.sorted())
         } catch {
             guard error.code == ENOENT else { throw failure(error) }
-            return []
+            return ObjectPage(names: [])
         }
     }
 
     func remove(_ name: String) throws(OperationFailure) {
         // An interrupted write leaves a hidden file, which would keep its directory from being removed.
-        let entries = (try? FileIO.entryNames(in: root + "/" + name)) ?? []
+        let entries: [String] = (try? FileIO.entryNames(in: root + "/" + name)) ?? []
         if entries.allSatisfy({ $0.hasPrefix(".") }) { for entry in entries { unlink("\(root)/\(name)/\(entry)") } }
         guard Glibc.remove(root + "/" + name) == 0 || [ENOENT, ENOTEMPTY].contains(errno) else {
             throw failure(SystemError("remove \(name)"))

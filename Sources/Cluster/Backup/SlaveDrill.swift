@@ -1,0 +1,60 @@
+import AdminAPI
+import ClusterModel
+import EventLoop
+
+/// Lets a slave run a drill, which spares the master's disk and processors.
+@LoopActor final class SlaveDrill {
+    typealias Sender = @LoopActor (BackupRequest, NodeID, @escaping @LoopActor @Sendable ([[String?]]?) -> Void) -> Void
+
+    enum Outcome {
+        case ended(error: String?)
+        /// No slave has taken the drill and stayed to its end. A slave of release 0.2.0 takes none.
+        case noSlave
+    }
+
+    private static let pollIntervalMs: Int = 500
+    private static let unansweredPollsMax: Int = 6
+
+    private let loop: EventLoop
+    private let history: String
+    private var slaves: [NodeID]
+    private let send: Sender
+    private let done: @LoopActor (Outcome) -> Void
+
+    /// Its requests keep it alive until it calls `done`.
+    init(
+        _ loop: EventLoop, history: String, slaves: [NodeID], send: @escaping Sender,
+        done: @escaping @LoopActor (Outcome) -> Void
+    ) {
+        self.loop = loop
+        self.history = history
+        self.slaves = slaves
+        self.send = send
+        self.done = done
+    }
+
+    func askNextSlave() {
+        guard let slave = slaves.popLast() else { return done(.noSlave) }
+        send(.drill(history: history), slave) { [self] rows in
+            guard let job = rows?.first(where: { $0.first == "job" })?.last.flatMap(\.self) else {
+                return askNextSlave()
+            }
+            poll(job, on: slave, unanswered: 0)
+        }
+    }
+
+    private func poll(_ job: String, on slave: NodeID, unanswered: Int) {
+        guard unanswered < Self.unansweredPollsMax else { return askNextSlave() }
+        loop.after(milliseconds: Self.pollIntervalMs) { [self] in
+            send(.status(job: job), slave) { [self] rows in
+                switch rows.map(BackupJobStatus.init(rows:)) {
+                case nil: poll(job, on: slave, unanswered: unanswered + 1)
+                case .running?: poll(job, on: slave, unanswered: 0)
+                case .failed(BackupJobs.lostReason)?: askNextSlave()
+                case .failed(let reason)?: done(.ended(error: "on node \(slave), \(reason)"))
+                case .done?: done(.ended(error: nil))
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,203 @@
+import AdminAPI
+package import BackupRepository
+package import BlockingClient
+import CSystem
+import ClusterModel
+import Glibc
+import LocalDatabase
+import MariaDBServer
+package import NodeConfig
+import SystemIO
+
+/// A data directory that a restore has made, and on which no node has run. Its file `restored` has what `ddbnode init`
+/// needs to configure the node.
+package struct RestoredDirectory {
+    private static let recordBytesMax: Int = 4 << 20
+    private static let accountsSQL: String = """
+        SELECT User, Host, Create_user_priv FROM mysql.user WHERE is_role = 'N' AND User NOT LIKE 'ddbnode%' \
+        AND NOT (User IN ('root', 'mysql', 'mariadb.sys') AND Host IN ('localhost', '127.0.0.1', '::1'))
+        """
+
+    package let path: String
+    private var fields: [String: String]
+
+    package var history: String { fields["history"] ?? "" }
+    package var base: String { fields["base"] ?? "" }
+    package var position: String { fields["position"] ?? "" }
+    package var time: String { fields["time"] ?? "" }
+    package var isClone: Bool { fields["clone"] != nil }
+    /// What the restore has changed, or what the operator must know.
+    package var notes: [String] { Fields.group("note.", in: fields).sorted(by: <).map(\.value) }
+    /// Whether an account can create others.
+    package var hasAdministrator: Bool { fields["administrator"] != nil }
+    package var environment: ServerEnvironment { ServerEnvironment(fields: Fields.group("environment.", in: fields)) }
+    /// The configuration keys with which the restore has reached the repository.
+    package var repositoryKeys: [String: String] { Fields.group("key.", in: fields) }
+
+    package func hasAccount(_ user: String) -> Bool {
+        CommandMessage.decode(fields["users"] ?? "")?.first?.contains(user) == true
+    }
+
+    /// Whether a restore by this plan would give the same data.
+    package func isResult(of plan: RestorePlan) -> Bool { fields["plan"] == Self.summary(plan) }
+
+    private static func summary(_ plan: RestorePlan) -> String {
+        let target: String =
+            switch plan.target {
+            case .latest: "through \(plan.history.end)"
+            case .through(let gtid): "through \(gtid)"
+            case .before(let gtid): "before \(gtid)"
+            case .time(let moment): moment.text
+            }
+        return "\(plan.history.id) \(target)"
+    }
+
+    /// Returns nil unless the directory is as a restore has left it.
+    ///
+    /// - Parameter others: the names of further files that it may have.
+    package init?(at path: String, allowing others: [String]) {
+        let names: Set<String> = Set((try? FileIO.entryNames(in: path)) ?? []).subtracting(
+            others + ["lost+found", StartFiles.restoring])
+        guard names == ["mariadb", StartFiles.restored],
+            let bytes = try? FileIO.readAll(path + "/" + StartFiles.restored, bytesMax: Self.recordBytesMax)
+        else { return nil }
+        self.path = path
+        fields = Fields.decode(bytes)
+    }
+
+    /// Restores into an empty directory. If the repository is in a bucket, a failure leaves what has been downloaded, and
+    /// the next attempt uses that.
+    ///
+    /// - Parameter repositoryKeys: they are only recorded.
+    package init(
+        restoring plan: RestorePlan, into path: String, repositoryKeys: [String: String], machine: DatabaseSettings,
+        progress: @escaping (String) -> Void
+    ) throws(OperationFailure) {
+        let lock: Int32 = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC)
+        defer { close(lock) }
+        guard flock(lock, LOCK_EX | LOCK_NB) == 0 || errno != EWOULDBLOCK else {
+            throw OperationFailure("another restore is running in \(path)")
+        }
+        guard
+            ((try? FileIO.entryNames(in: path)) ?? []).allSatisfy(
+                ["lost+found", StartFiles.restoring, StartFiles.restored].contains)
+        else {
+            throw OperationFailure("\(path) is not empty, and nothing was changed; give another directory with --data")
+        }
+        let work: String = path + "/" + StartFiles.restoring
+        let downloads: String = work + "/downloads"
+        var plan: RestorePlan = plan
+        if plan.history.repository.location.hasPrefix("s3://") {
+            try OperationFailure.catching { () throws(SystemError) in
+                try FileIO.createDirectories(downloads, mode: 0o700)
+            }
+            // The database comes first, and it can grow while it is replayed.
+            plan.history.keepDownloads(
+                in: DownloadCache(directory: downloads, reserveBytes: plan.base.bytes + (3 << 30)))
+        }
+        self.path = path
+        fields = Fields.prefixed("key.", repositoryKeys)
+        do throws(OperationFailure) {
+            try install(try RestoredDatabase(plan, work: work + "/work", machine: machine, progress: progress))
+        } catch {
+            guard ((try? FileIO.entryNames(in: downloads)) ?? []).isEmpty else {
+                throw OperationFailure("\(error)\nThe same command continues with the downloads in \(work).")
+            }
+            try? FileTree.remove(work)
+            throw error
+        }
+        try? FileTree.remove(work)
+    }
+
+    /// Gives the data a new history, and moves it to where a node expects its database.
+    private mutating func install(_ restored: RestoredDatabase) throws(OperationFailure) {
+        let connection: BlockingConnection = try restored.connect()
+        try ArchiveIdentity.forget(on: connection)
+        try ArchiveIdentity(clusterID: restored.plan.history.repository.clusterID, history: History.makeID()).store(
+            on: connection)
+        let notes: [String] = try Self.endImport(on: connection) + Self.prepareEvents(on: connection)
+        try connection.run("SET GLOBAL gtid_slave_pos=''")
+        let accounts: [[String]] = try connection.textRows(Self.accountsSQL)
+        try restored.stop()
+        fields["plan"] = Self.summary(restored.plan)
+        fields["history"] = restored.plan.history.id
+        fields["base"] = restored.plan.base.name
+        fields["position"] = "\(restored.position)"
+        fields["time"] = restored.time.text
+        fields["administrator"] = accounts.contains { $0[2] == "Y" } ? "yes" : nil
+        fields["users"] = CommandMessage.encode([accounts.filter { $0[1] == "%" }.map { $0[0] }])
+        for (index, note) in notes.enumerated() { fields["note.\(index)"] = note }
+        fields.merge(Fields.prefixed("environment.", restored.environment.fields)) { $1 }
+        try writeRecord()
+        let descriptor: Int32 = open(path, O_RDONLY | O_CLOEXEC)
+        defer { close(descriptor) }
+        guard ddb_sync_filesystem(descriptor) == 0, rename(restored.datadir, path + "/mariadb") == 0,
+            fsync(descriptor) == 0
+        else {
+            throw OperationFailure("\(SystemError("rename to \(path)/mariadb"))")
+        }
+    }
+
+    private func writeRecord() throws(OperationFailure) {
+        let draft: String = "\(path)/\(StartFiles.restoring)/record"
+        try OperationFailure.catching { () throws(SystemError) in
+            try FileIO.write(Fields.encode(fields), toFile: draft)
+            guard chmod(draft, 0o600) == 0, rename(draft, path + "/" + StartFiles.restored) == 0 else {
+                throw SystemError("rename \(draft)")
+            }
+        }
+    }
+
+    /// The import's source still has the accident in its binlog, and may serve the application by now.
+    private static func endImport(on connection: BlockingConnection) throws(OperationFailure) -> [String] {
+        let stored: String? = try connection.textRowsIfPresent("SELECT value FROM ddbnode.import WHERE name = 'phase'")
+            .first?.first
+        guard let phase = stored.flatMap(ImportPhase.init), phase.isActive else { return [] }
+        try connection.run("DELETE FROM ddbnode.import")
+        let isPartial: Bool = phase == .copying || phase == .aborting
+        return [
+            "An import was in its phase \(phase.rawValue) at that moment. It has been ended, so the node will not contact its source."
+                + (isPartial ? " The imported tables are incomplete." : "")
+        ]
+    }
+
+    /// The server would at once run a one-time event whose time has passed, although it may have been the accident.
+    private static func prepareEvents(on connection: BlockingConnection) throws(OperationFailure) -> [String] {
+        let recorded: [[String]] = try connection.textRowsIfPresent("SELECT db, name FROM ddbnode.events WHERE enabled")
+        let enabled: [[String]] = try connection.textRows(
+            "SELECT db, name, status, execute_at <= UTC_TIMESTAMP() FROM mysql.event"
+        ).filter {
+            $0[2] == "ENABLED" || recorded.contains(Array($0.prefix(2)))
+        }
+        let overdue: [[String]] = enabled.filter { $0[3] == "1" }
+        for event in overdue {
+            let condition: String =
+                "db = \(Quoting.stringLiteral(event[0])) AND name = \(Quoting.stringLiteral(event[1]))"
+            try connection.run("UPDATE mysql.event SET status = 'DISABLED', modified = modified WHERE \(condition)")
+            _ = try connection.textRowsIfPresent("UPDATE ddbnode.events SET enabled = FALSE WHERE \(condition)")
+        }
+        // A new master restores the status of the events that it has not changed itself.
+        try connection.run("UPDATE mysql.event SET originator = 0, modified = modified")
+        let names: String =
+            overdue.prefix(20).map { "\($0[0]).\($0[1])" }.joined(separator: ", ")
+            + (overdue.count > 20 ? " and others" : "")
+        return overdue.isEmpty
+            ? [] : ["These one-time events were due after that moment, and are now disabled: \(names)."]
+    }
+
+    /// Makes the data a stranger to its repository, so that no configuration lets it write there, and stops its events.
+    package mutating func makeClone(machine: DatabaseSettings) throws(OperationFailure) {
+        let work: String = path + "/" + StartFiles.restoring
+        try? FileTree.remove(work)
+        try OperationFailure.catching { () throws(SystemError) in try FileIO.createDirectories(work, mode: 0o700) }
+        defer { try? FileTree.remove(work) }
+        fields["clone"] = "yes"
+        try writeRecord()
+        let server: ReplayServer = try ReplayServer(
+            MariaDBPrograms(server: machine.serverProgramPath), datadir: path + "/mariadb", work: work, environment)
+        let connection: BlockingConnection = try server.connect()
+        try ArchiveIdentity.forget(on: connection)
+        for sql in StoredSettings.storingSQL(name: "event_scheduler", value: "OFF") { try connection.run(sql) }
+        try server.stop()
+    }
+}

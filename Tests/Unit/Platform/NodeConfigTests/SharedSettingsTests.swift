@@ -1,0 +1,25 @@
+import ClusterModel
+import NodeConfig
+import Testing
+
+struct SharedSettingsTests {
+    @Test func `shared settings survive their way through JSON`() throws {
+        var settings = NodeSettings(role: .master)
+        settings.backup.repository = "/" + String(repeating: "long/", count: 60) + "a\"\\b\té"
+        (settings.backup.accessKeyID, settings.backup.addressing, settings.backup.keep) = ("12345", .virtualHost, "off")
+        (settings.authentication, settings.replication.heartbeatMs, settings.failover.mayLoseWrites) = (.accounts, 770, true)
+        let sections = settings.sharedSettingsJSON.map { key, json in
+            key.split(separator: ".").reversed().reduce(json) { "{\"\($1)\": \($0)}" }
+        }
+        #expect(sections.count == 7)
+        var read: [String: String] = [:]
+        for text in sections {
+            let loaded = try NodeSettings.load(
+                bytes: Array(("{\"role\": \"master\", " + text.dropFirst()).utf8), source: nil, isOpenToOthers: false, flags: CommandLineFlags()
+            ).get()
+            read.merge(loaded.sharedSettingsJSON) { $1 }
+            if loaded.backup.repository != nil { #expect(loaded.backup.repository == settings.backup.repository) }
+        }
+        #expect(read == settings.sharedSettingsJSON)
+    }
+}
