@@ -249,9 +249,13 @@ package import Telemetry
                 machine.baseEnded(error: failure.description, conditions)
             case .success(let position):
                 context.log.logAndAudit("a base backup is complete", ["position": "\(position)"])
-                job?.finish(.done([CreatedBase(position: "\(position)", history: archiver.history.id)]))
                 archiver.awaited = .now
                 machine.baseEnded(error: nil, conditions)
+                // A slave's copy can lack the operator's last writes.
+                guard let job else { return }
+                start(job, covering: Moment(seconds: .min)) {
+                    job.finish(.done([CreatedBase(position: "\(position)", history: $0.id)]))
+                }
             }
         }
         base = (backup, job)
@@ -313,48 +317,50 @@ package import Telemetry
             jobs.drill(history, access, job: job) { [self] in audit("drill", $0?.description) }
             return job.receipt
         case .create(let isNewRepository):
-            return try start(needsCurrentSecond: false, isNewRepository: isNewRepository) { [self] job, _ in
+            let job: BackupJobs.Job = try addMastersJob(despiteError: isNewRepository)
+            if isNewRepository {
+                queue.perform { [access] () throws(OperationFailure) in
+                    try access.forgetLocation()
+                } done: { [self] _ in
+                    machine.retryRequested()
+                }
+            }
+            start(job, onceArchived: ArchiveEnd(position: .start, time: Moment(seconds: .min))) { [self] _ in
                 requestBase(for: job)
             }
+            return job.receipt
         case .search(let query):
-            return try start(needsCurrentSecond: false) { [self] job, history in
-                jobs.search(query, in: history, access, job: job)
-            }
+            let job: BackupJobs.Job = try addMastersJob()
+            start(job, covering: Moment(seconds: .min)) { [self] in jobs.search(query, in: $0, access, job: job) }
+            return job.receipt
         case .restoreTable(let restore):
-            return try start(needsCurrentSecond: true) { [self] job, history in
+            let job: BackupJobs.Job = try addMastersJob()
+            start(job, covering: .now) { [self] history in
                 jobs.restoreTable(restore, history, access, context.writeGate, job: job) { [self] in
                     audit("restore-table", $0?.description)
                 }
             }
+            return job.receipt
         }
     }
 
-    /// A job sees everything that was committed before it was requested.
-    private func start(
-        needsCurrentSecond: Bool, isNewRepository: Bool = false,
-        _ work: @escaping @LoopActor (BackupJobs.Job, History) -> Void
-    ) throws(ReplyError) -> AdminTable {
+    private func addMastersJob(despiteError: Bool = false) throws(ReplyError) -> BackupJobs.Job {
         guard conditions.isMaster else { throw ReplyError(.notMaster, "only the master runs backup jobs") }
-        if archive == nil, let error = machine.error, !isNewRepository { throw ReplyError(.notReady, error) }
+        if archive == nil, let error = machine.error, !despiteError { throw ReplyError(.notReady, error) }
         let job: BackupJobs.Job = try jobs.add()
-        if isNewRepository {
-            queue.perform { [access] () throws(OperationFailure) in
-                try access.forgetLocation()
-            } done: { [self] _ in
-                machine.retryRequested()
-            }
-        }
-        let time: Moment = needsCurrentSecond ? .now : Moment(seconds: .min)
         job.report("waiting for the archive")
+        return job
+    }
+
+    /// The job sees everything that was committed before it was requested.
+    private func start(_ job: BackupJobs.Job, covering time: Moment, _ work: @escaping @LoopActor (History) -> Void) {
         context.findLastCommit { [self] position in
             start(job, onceArchived: ArchiveEnd(position: position ?? context.appliedPosition.value, time: time), work)
         }
-        return job.receipt
     }
 
     private func start(
-        _ job: BackupJobs.Job, onceArchived needed: ArchiveEnd,
-        _ work: @escaping @LoopActor (BackupJobs.Job, History) -> Void
+        _ job: BackupJobs.Job, onceArchived needed: ArchiveEnd, _ work: @escaping @LoopActor (History) -> Void
     ) {
         waitUntil(milliseconds: Self.jobWaitMsMax) { [self] in
             guard let archiver = archive?.archiver else { return false }
@@ -367,7 +373,7 @@ package import Telemetry
                         machine.error ?? trouble.reason
                             ?? "the archive has not caught up in \(Self.jobWaitMsMax / 1000) s"))
             }
-            work(job, history)
+            work(history)
         }
     }
 

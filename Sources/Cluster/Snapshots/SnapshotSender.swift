@@ -86,8 +86,15 @@ extension StreamHash: StreamDigest {}
         switch kind {
         case .physical:
             options.isReplica = replica != nil
-            // The stream carries all redo that is written during the copy, and mariadb-backup stops a slave only for its last phase.
-            if replica == nil { startSource(options) } else { stopApplying { [weak self] in self?.startSource(options) } }
+            guard replica != nil else { return startSource(options) }
+            // mariadb-backup stops a slave only for its last phase.
+            context.database.quiesceReplica { [weak self] result in
+                if case .failure(let error) = result {
+                    self?.fail("the donor's SQL thread can't be stopped: \(error)")
+                } else {
+                    self?.startSource(options)
+                }
+            }
         case .logical:
             options.kind = .logical
             guardAgainstDDL { [weak self] in self?.startSource(options) }
@@ -97,7 +104,11 @@ extension StreamHash: StreamDigest {}
     /// Keeps DDL from invalidating a logical copy. A DDL statement that ran during the copy could be in it already, and would fail when
     /// replayed. A slave therefore stops its SQL thread, and a master compares its schema fingerprint afterwards.
     private func guardAgainstDDL(_ done: @escaping @LoopActor () -> Void) {
-        guard replica == nil else { return stopApplying(done) }
+        if replica != nil {
+            return context.database.replica.stopApplying { [weak self] result in
+                if case .failure(let error) = result { self?.fail("the donor's SQL thread can't be stopped: \(error)") } else { done() }
+            }
+        }
         context.database.contents.readSchemaFingerprint { [weak self] result in
             switch result {
             case .success(let mark):
@@ -105,12 +116,6 @@ extension StreamHash: StreamDigest {}
                 done()
             case .failure(let error): self?.fail("the donor's schema can't be read: \(error)")
             }
-        }
-    }
-
-    private func stopApplying(_ done: @escaping @LoopActor () -> Void) {
-        context.database.replica.stopApplying { [weak self] result in
-            if case .failure(let error) = result { self?.fail("the donor's SQL thread can't be stopped: \(error)") } else { done() }
         }
     }
 
@@ -173,12 +178,13 @@ extension StreamHash: StreamDigest {}
     /// Aborts the transfer if the receiving node has stalled, because the last phase of a copy blocks this database's commits until that
     /// node has read the data. Call periodically.
     package func tick() {
-        guard source != nil else { return }
+        guard source != nil || replica != nil else { return }
         if let replica, replica.journalBytes > context.settings.replication.journalBytesMax {
             return fail("the donor's journal is full, and must be applied first")
         }
         // The backup tool may produce no output for a long time, so send a keepalive.
         sendQueuePosition(behind: 0)
+        guard source != nil else { return }
         let now = EventLoop.nowMs()
         if consumedBytes != channel.totalBytesSent || !channel.isOutputFull {
             consumedBytes = channel.totalBytesSent

@@ -59,6 +59,15 @@ package import NodeConfig
         binlog.restart(state: state, flusher: indexConnection, loop: loop, done: done)
     }
 
+    /// Stops a replica's SQL thread, and writes a checkpoint if the server can. Both can take long. A physical copy would otherwise carry
+    /// all redo since the last checkpoint, and a second copy of each table that was created since.
+    package func quiesceReplica(_ done: @escaping ResultHandler<Void>) {
+        indexConnection.runInOrder(["STOP SLAVE SQL_THREAD"]) { [indexConnection] result in
+            guard case .success = result else { return done(result) }
+            indexConnection.query("SET GLOBAL innodb_log_checkpoint_now=ON") { _ in done(result) }
+        }
+    }
+
     // MARK: Reading
 
     package func readPositions(_ done: @escaping ResultHandler<DatabasePositions>) {

@@ -36,7 +36,9 @@ package struct History: Sendable {
     private var markNames: [String] = []
 
     /// The ID begins with the time, so that histories and base backups sort by age.
-    package static func makeID() -> String { Moment.now.text.filter { $0 != "-" && $0 != ":" } + "-" + makeUploadID() }
+    package static func makeID() -> String { idPrefix(at: .now) + "-" + makeUploadID() }
+
+    static func idPrefix(at time: Moment) -> String { time.text.filter { $0 != "-" && $0 != ":" } }
 
     static func isID(_ name: String) -> Bool { name.wholeMatch(of: /\d{8}T\d{6}Z-[0-9a-f]{8}/) != nil }
 

@@ -30,7 +30,7 @@ package struct RestorePlan: Sendable {
     package init(_ repository: Repository, _ request: Request, waiting: (String) -> Void) throws(OperationFailure) {
         var histories: [History] = try History.all(in: repository, only: request.history)
         let deadline: ContinuousClock.Instant = .now + .seconds(Self.markSecondsMax)
-        while .now < deadline, let index = histories.firstIndex(where: { Self.willCover(request.target, $0) }) {
+        while .now < deadline, let index = Self.indexOfAwaitedHistory(request.target, in: histories) {
             waiting("waiting for the cluster to confirm that it has archived that moment")
             SystemThread.pause(milliseconds: 1000)
             histories[index] = try History(repository, id: histories[index].id) ?? histories[index]
@@ -98,9 +98,15 @@ package struct RestorePlan: Sendable {
         alternative = bases.dropLast().last
     }
 
-    private static func willCover(_ target: RestoreTarget, _ history: History) -> Bool {
-        guard case .time(let moment) = target, case let now = Moment.now.seconds else { return false }
-        return history.endTime < moment && moment.seconds <= now + 2 && now - history.endTime.seconds <= markSecondsMax
+    /// A history that has been silent since a later one began has been replaced by it.
+    private static func indexOfAwaitedHistory(_ target: RestoreTarget, in histories: [History]) -> Int? {
+        guard case .time(let moment) = target, case let now = Moment.now.seconds, moment.seconds <= now + 2 else {
+            return nil
+        }
+        return histories.firstIndex { history in
+            history.endTime < moment && now - history.endTime.seconds <= markSecondsMax
+                && !histories.contains { $0.id > history.id && $0.id > History.idPrefix(at: history.endTime) }
+        }
     }
 
     private static func leads(from base: History.Base, to target: RestoreTarget, in history: History) -> Bool {

@@ -98,9 +98,6 @@ package final class SnapshotSource: Sendable {
         let pieceRequests: CancellableSemaphore
         let report: (Event) -> Void
 
-        /// Without a checkpoint, the stream has all redo since the last one, and a second copy of each table that was created since.
-        private static let replicaArguments: [String] = ["--safe-slave-backup", "--loose-innodb-log-checkpoint-now"]
-
         func run() throws(MariaDBServerError) {
             let paths = try ServerPaths(directory: options.dataDirectory)
             let program = try options.kind == .physical ? options.programs.backup() : options.programs.dump()
@@ -135,7 +132,7 @@ package final class SnapshotSource: Sendable {
                     "--defaults-file=\(login)", "--backup", "--stream=mbstream", "--parallel=\(options.copyThreadCount)",
                     "--target-dir=\(paths.snapshotWorkDirectory)",
                     "--tmpdir=\(paths.snapshotWorkDirectory)",
-                ] + (options.isReplica ? Self.replicaArguments : [])
+                ] + (options.isReplica ? ["--safe-slave-backup"] : [])
             case .logical: ["--defaults-file=\(login)"] + DumpTail.dumpArguments
             }
         }
