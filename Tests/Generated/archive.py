@@ -33,7 +33,7 @@ PROFILE = Profile(has_nontransactional=False, prepares_sequence_defaults=False, 
 FAULT_SHARE = 0.02
 KEEP_SECONDS = 45
 # Compaction needs 32 segments with one environment, and the master writes one in 0.8 s.
-WORK_SECONDS, FIRST_WORK_SECONDS = 4, 30
+WORK_SECONDS, FIRST_WORK_SECONDS = 4, 25
 # The result of this DDL depends on the option old_mode, and on the system's time zone.
 SENSITIVE = ["CREATE TABLE sensitive_ (id INT PRIMARY KEY, s VARCHAR(9) CHARSET utf8, at TIMESTAMP NULL)", "SET time_zone = SYSTEM",
              "INSERT INTO sensitive_ VALUES (1, 'x', '2026-07-01 12:00:00')", "ALTER TABLE sensitive_ MODIFY at DATETIME"]
@@ -162,11 +162,15 @@ class Run:
         for node in self.bed.nodes:
             node.wait_until_serving()
 
+    def work_until_compacted(self) -> bool:
+        self.work(WORK_SECONDS)
+        return bool(self.store.matching("/level-1/"))
+
     def run(self) -> None:
         wait("there is a base backup", lambda: self.bed.master().status()["backup.first_restorable"] != "-", PATIENCE_SECONDS)
         self.work(FIRST_WORK_SECONDS)
         self.take_checkpoint()
-        wait("the log is compacted", lambda: self.store.matching("/level-1/") or self.work(WORK_SECONDS), PATIENCE_SECONDS)
+        wait("the log is compacted", self.work_until_compacted, PATIENCE_SECONDS)
         self.take_checkpoint()
         self.restore(self.checkpoints[0])
         for event in self.dice.sample([self.fail_over, self.switch_over, self.change_environment], 3):

@@ -86,7 +86,7 @@ extension StreamHash: StreamDigest {}
         switch kind {
         case .physical:
             options.isReplica = replica != nil
-            guard replica != nil else { return startSource(options) }
+            guard replica != nil, !server.hasJournalOverflowed else { return startSource(options) }
             // mariadb-backup stops a slave only for its last phase.
             context.database.quiesceReplica { [weak self] result in
                 if case .failure(let error) = result {
@@ -180,6 +180,7 @@ extension StreamHash: StreamDigest {}
     package func tick() {
         guard source != nil || replica != nil else { return }
         if let replica, replica.journalBytes > context.settings.replication.journalBytesMax {
+            server.hasJournalOverflowed = true
             return fail("the donor's journal is full, and must be applied first")
         }
         // The backup tool may produce no output for a long time, so send a keepalive.

@@ -9,6 +9,8 @@ package import Replication
 @LoopActor package final class SnapshotServer {
     private let context: NodeContext
     package private(set) unowned var donor: any SnapshotDonor
+    /// Whether a copy has outlasted this slave's journal. Later physical copies then run while it applies, although they are larger.
+    var hasJournalOverflowed: Bool = false
     private var queue = SnapshotQueue<ObjectIdentifier>()
     private var senders: [ObjectIdentifier: SnapshotSender] = [:]
 

@@ -13,7 +13,7 @@ import subprocess
 import sys
 import tempfile
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
@@ -78,8 +78,8 @@ def private_store(home: Path) -> None:
 
     with Store(certificate) as store:
         store.rule = rule
-        settings = {"endpoint": f"https://localhost:{store.server_port}", "addressing": "virtual-host", "kmsKeyId": "alias/backup", "keep": "1s"}
-        with archiving(store, KEYS, caFile=str(home / "ca.pem"), **settings) as nodes:
+        with archiving(store, KEYS, endpoint=f"https://localhost:{store.server_port}", caFile=str(home / "ca.pem"), addressing="virtual-host",
+                       kmsKeyId="alias/backup", keep="1s") as nodes:
             node = nodes.master()
             succeed(nodes, "backup", "create", node.address)
             wait("status reports the refused deletion", lambda: "does not let expired" in tool(nodes, "status", node.address).stdout, interval=1)
@@ -118,7 +118,8 @@ def expiring_credentials(home: Path) -> None:
             store.rule = rule
             rotate(1)
             variables = {
-                "container": {"AWS_CONTAINER_CREDENTIALS_FULL_URI": f"{store.endpoint}/credentials", "AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE": str(proof)},
+                "container": {"AWS_CONTAINER_CREDENTIALS_FULL_URI": f"{store.endpoint}/credentials",
+                              "AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE": str(proof)},
                 "web identity": {"AWS_WEB_IDENTITY_TOKEN_FILE": str(proof), "AWS_ROLE_ARN": "arn:role", "AWS_ENDPOINT_URL_STS": store.endpoint},
                 "shared file": {"AWS_SHARED_CREDENTIALS_FILE": str(shared), "AWS_PROFILE": "backup"}}[source]
             with archiving(store, variables) as nodes:
@@ -239,11 +240,12 @@ def day(home: Path) -> None:
             pairs = [(timed(), timed("--repository", f"s3://{BUCKET}/p", "--endpoint", store.endpoint)) for _ in range(3)]
             local, remote = sorted(pairs, key=lambda pair: pair[1] / pair[0])[1]
             requests = store.counts["requests"] // len(pairs)
-            print(f"{count} segments in {name}: {requests} requests and {remote:.1f} s, against {local:.1f} s from a directory ({remote / local:.2f})")
+            print(f"{count} segments in {name}: {requests} requests and {remote:.1f} s, and {local:.1f} s from a directory ({remote / local:.2f})")
             require(requests <= 1000, "that is more than 1,000 requests")
 
 
-PARTS = {"": [private_store, expiring_credentials, continued_restore], "outage": [outage], "idle": [idle], "day": [day]}
+PARTS: dict[str, list[Callable[[Path], None]]] = {
+    "": [private_store, expiring_credentials, continued_restore], "outage": [outage], "idle": [idle], "day": [day]}
 with exit_on_failure("stores"), tempfile.TemporaryDirectory(prefix="ddbstores-") as scratch:
     for check in PARTS["".join(sys.argv[1:])]:
         check(Path(scratch))
