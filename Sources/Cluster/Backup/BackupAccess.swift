@@ -105,14 +105,7 @@ struct BackupAccess: Sendable {
             name: settings.cluster.name, id: identity.clusterID, format: format)
         let repository: Repository = try open(for: identity, founder: isKnown ? nil : founder)
         if !isKnown { try known.record() }
-        do throws(OperationFailure) {
-            if let history = try History(repository, id: identity.history) { return history }
-        } catch {
-            guard error.isLostObject else { throw error }
-            // The history has lost its beginning, and its other objects stay as they are.
-            identity = ArchiveIdentity(clusterID: identity.clusterID, history: History.makeID())
-            try identity.store(on: database)
-        }
+        if let history = try History(repository, id: identity.history) { return history }
         return try History(creating: identity.history, in: repository, after: committed())
     }
 

@@ -172,6 +172,11 @@ package struct BackupMachine: Sendable {
             adopt(contents)
             tidying.historyReviewed()
             retryBackoff.reset()
+            // The oldest base backup is about to expire, and the next review must notice that.
+            let secondAge: Int? = contents.baseTimes.dropFirst().first.map { conditions.now.seconds - $0.seconds }
+            if tidying.outcome == .done, secondAge ?? .min >= conditions.intervals.keepSeconds ?? .max {
+                isSettled = false
+            }
             scheduleReview(conditions)
             return []
         }

@@ -56,14 +56,15 @@ package struct History: Sendable {
         let listed: Pending<[String]> = Pending { () throws(OperationFailure) in
             try repository.listRepeatedly("\(id)/marks", isOnePage: true)
         }
-        guard let fields = try repository.fields("\(id)/start.zst") else {
-            guard try repository.listRepeatedly("\(id)/base").contains(where: Self.isID) else { return nil }
-            throw OperationFailure(.missing, "the object \(id)/start.zst is missing from \(repository.location)")
+        let recorded: Position? = try Self.start(of: id, in: repository)
+        let marks: [Mark] = try listed.value().compactMap(Mark.init)
+        // A restore does not need the start, so a history that has lost it still opens.
+        if recorded == nil, marks.isEmpty, try !repository.listRepeatedly("\(id)/base").contains(where: Self.isID) {
+            return nil
         }
         self.repository = repository
         self.id = id
-        start = Position(GTID(fields["start"] ?? ""))
-        let marks: [Mark] = try listed.value().compactMap(Mark.init)
+        start = recorded ?? .start
         let state: [String: String] = marks.isEmpty ? try repository.fields("\(id)/state.zst") ?? [:] : [:]
         format = marks.isEmpty ? repository.format : .second
         markNames = marks.prefix(8).map { "marks/" + $0.name } + (state.isEmpty ? [] : ["state.zst"])
@@ -89,7 +90,16 @@ package struct History: Sendable {
 
     /// Whether the store still has this history with its beginning. It has not if it was emptied.
     package func isStored() throws(OperationFailure) -> Bool {
-        try repository.fields(path("start.zst"))?["start"] == "\(start)"
+        try Self.start(of: id, in: repository) == start
+    }
+
+    private static func start(of id: String, in repository: Repository) throws(OperationFailure) -> Position? {
+        do throws(OperationFailure) {
+            return try repository.fields("\(id)/start.zst").map { Position(GTID($0["start"] ?? "")) }
+        } catch {
+            guard error.isLostObject else { throw error }
+            return nil
+        }
     }
 
     // MARK: The end of the archive

@@ -134,7 +134,7 @@ struct Retention {
         for directory in logs + ["log/parts", "environments", "drills"] {
             try repository.removeAll(in: history.path(directory))
         }
-        // A base backup without the history's start would fail every listing of the repository.
+        // A listing has omitted a base backup.
         guard try !repository.listRepeatedly(history.path("base")).contains(where: History.isID) else { return }
         try repository.removeAll(in: history.path("marks"))
         for name in ["base", "log", "drill.zst", "start.zst", "state.zst"] { try repository.remove(history.path(name)) }

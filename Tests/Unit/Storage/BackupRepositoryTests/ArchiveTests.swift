@@ -90,6 +90,14 @@ struct ArchiveTests {
         #expect(try archive.sequences(after: 1) == [2, 3])
     }
 
+    @Test func `a history that has lost its start can be restored, but is not continued`() throws {
+        let archive = try TestArchive()
+        try archive.write(through: 3)
+        try archive.addBase(at: 1, time: 100)
+        archive.store.objects.withLock { $0["cluster-ddb/\(TestArchive.id)/start.zst"] = nil }
+        #expect(try archive.sequences(after: 1) == [2, 3] && !archive.history().isStored())
+    }
+
     @Test func `a time after the last mark is refused, although a base backup is that new`() throws {
         let archive = try TestArchive()
         var history = try archive.history()
