@@ -101,6 +101,10 @@ struct TargetOptions: ParsableArguments {
     }
 }
 
+struct BaseOption: ParsableArguments {
+    @Option(help: ArgumentHelp("The base backup to begin with (default: the newest that precedes the moment).", valueName: "id")) var base: String?
+}
+
 private func parseMoment(_ text: String) throws -> Moment {
     guard let moment = Moment(text) ?? Moment(ago: text) else {
         throw ValidationError("A time has the form 2026-01-31T12:00:00Z, \"2026-01-31 13:00+01:00\" or \"10m ago\", is \"\(text)\".")
@@ -249,7 +253,7 @@ struct RestoreCommand: ParsableCommand {
     @OptionGroup var repository: RepositoryOptions
     @Option(help: ArgumentHelp("The new data directory, which must be empty.", valueName: "dir")) var data: String
     @OptionGroup var moment: TargetOptions
-    @Option(help: ArgumentHelp("The base backup to begin with (default: the newest that precedes the moment).", valueName: "id")) var base: String?
+    @OptionGroup var start: BaseOption
     @OptionGroup var output: OutputOptions
 
     func run() throws {
@@ -257,7 +261,7 @@ struct RestoreCommand: ParsableCommand {
         try output.run { terminal in
             let path: String = Installation.absolute(data)
             let restored: RestoredDirectory = try restoration.restore(
-                RestorePlan.Request(moment.target(terminal), history: moment.history, base: base), into: path, terminal)
+                RestorePlan.Request(moment.target(terminal), history: moment.history, base: start.base), into: path, terminal)
             let options: [String] = restored.environment.options.sorted(by: <).map { "--\($0)=\(isSecretOption($0, value: $1) ? "(hidden)" : $1)" }
             let lines: [String] =
                 restored.report + (options.isEmpty ? [] : ["The cluster had these database.options: \(options.joined(separator: " "))"]) + [

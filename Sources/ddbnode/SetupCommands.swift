@@ -91,10 +91,13 @@ struct InitCommand: ParsableCommand {
     @Flag(help: "Make the restored cluster a staging copy, which never writes to the repository and runs no events.") var clone: Bool = false
     @OptionGroup(title: "Restoring") var repository: RepositoryOptions
     @OptionGroup(title: "Restoring") var moment: TargetOptions
+    @OptionGroup(title: "Restoring") var start: BaseOption
 
     func validate() throws {
         guard ["require", "prefer", nil].contains(tlsClients) else { throw ValidationError("--tls-clients must be require or prefer.") }
-        guard restore || !repository.isGiven && !moment.isGiven else { throw ValidationError("A repository and a moment go with --restore.") }
+        guard restore || !repository.isGiven && !moment.isGiven && start.base == nil else {
+            throw ValidationError("A repository and a moment go with --restore.")
+        }
         guard let adminUser else { return }
         let isPlain = (1...64).contains(adminUser.count) && adminUser.allSatisfy { $0.isASCII && ($0.isLetter || $0.isNumber || "_-.".contains($0)) }
         guard isPlain, !["root", "mysql", "PUBLIC"].contains(adminUser), !adminUser.hasPrefix("ddbnode") else {
@@ -107,7 +110,7 @@ struct InitCommand: ParsableCommand {
         var restoration: Restoration = try repository.restoration(needsRepository: restore)
         restoration.isClone = clone
         try options.output.run { terminal in
-            if restore { restoration.request = RestorePlan.Request(moment.target(terminal), history: moment.history) }
+            if restore { restoration.request = RestorePlan.Request(moment.target(terminal), history: moment.history, base: start.base) }
             var founder = ClusterFounder(options.installation, restoration)
             founder.clusterName = name
             founder.administrator = adminUser

@@ -23,9 +23,14 @@ struct Review: Sendable {
 
     /// The newest base backup's series, if it is not the server's.
     let formerSeries: String?
+    /// The position up to which the log is whole. It is nil if the log has a gap.
+    let checkedEnd: Position?
 
-    init(_ history: History, _ environment: ServerEnvironment) throws(OperationFailure) {
+    /// - Parameter checked: the `checkedEnd` of the previous review.
+    init(_ history: History, _ environment: ServerEnvironment, checked: Position? = nil) throws(OperationFailure) {
         bases = try history.bases()
+        let from: Position = checked ?? bases.last?.position ?? history.start
+        checkedEnd = try history.hasLog(from: from) ? history.end : nil
         self.environment = environment
         let timely: [History.Base] = bases.filter { !$0.isFromFuture }.sorted { $0.time < $1.time }
         let recorded: ServerEnvironment? = timely.last?.environment
@@ -112,11 +117,12 @@ struct BackupAccess: Sendable {
     /// Lets the master create a repository in a location that has had one before.
     func forgetLocation() throws(OperationFailure) { try KnownLocation(location, on: try connect()).forget() }
 
-    /// Returns nil if the repository no longer has the history.
-    func review(_ history: History) throws(OperationFailure) -> Review? {
+    /// Returns nil if the repository no longer has all of the history.
+    func review(_ history: History, checked: Position?) throws(OperationFailure) -> Review? {
         try history.repository.requireHeader()
         guard try history.isStored() else { return nil }
-        return try Review(history, try environment())
+        let review: Review = try Review(history, try environment(), checked: checked)
+        return review.checkedEnd == nil ? nil : review
     }
 
     func environment() throws(OperationFailure) -> ServerEnvironment {

@@ -92,9 +92,15 @@ import SystemIO
             guard let target = request.target else { throw OperationFailure("the request names no moment") }
             let live = try access.connect()
             try restore.check(on: live)
-            let plan = try RestorePlan(current: history, RestorePlan.Request(target, history: request.history))
-            let restored = try RestoredDatabase(
-                plan, work: access.scratchDirectory, machine: access.settings.database, progress: job.report)
+            let plan: RestorePlan = try RestorePlan(
+                current: history, RestorePlan.Request(target, history: request.history))
+            let restored: RestoredDatabase
+            do throws(OperationFailure) { restored = try Self.restore(plan, access, job: job) } catch {
+                guard error.isLostObject, let base = plan.alternative else { throw error }
+                let fallback: RestorePlan.Request = RestorePlan.Request(
+                    target, history: plan.history.id, base: base.name)
+                restored = try Self.restore(try RestorePlan(current: history, fallback), access, job: job)
+            }
             let count = try restore.run(from: restored, to: live) { text in
                 job.report(text)
                 // These batches bypass flow control, so they make way while applications are throttled.
@@ -102,6 +108,13 @@ import SystemIO
             }
             return .done([RestoredTable(rowCount: count, position: "\(restored.position)", time: restored.time.text)])
         }
+    }
+
+    private nonisolated static func restore(_ plan: RestorePlan, _ access: BackupAccess, job: Job)
+        throws(OperationFailure) -> RestoredDatabase
+    {
+        try RestoredDatabase(
+            plan, work: access.scratchDirectory, machine: access.settings.database, progress: job.report)
     }
 
     func drill(
@@ -113,9 +126,7 @@ import SystemIO
                 throw OperationFailure("this node knows no repository yet")
             }
             let plan: RestorePlan = try RestorePlan(repository, RestorePlan.Request(.latest, history: history)) { _ in }
-            _ = try RestoredDatabase(
-                plan, work: access.scratchDirectory, machine: access.settings.database, progress: job.report
-            ).completeDrill()
+            _ = try Self.restore(plan, access, job: job).completeDrill()
             return .done(encodedRecords: [])
         }
     }

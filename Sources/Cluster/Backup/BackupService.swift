@@ -203,17 +203,18 @@ package import Telemetry
             let upgrade: String? = review.formerSeries.map {
                 "the master's MariaDB has changed from \($0) to \(review.environment.series ?? "-")"
             }
+            let gap: String? = review.checkedEnd == nil ? BackupMachine.lostHistoryReason : nil
             let answer: BackupMachine.Answer = .opened(
                 history: history.id, history.archiveEnd, review.contents,
-                obstacle: isInLog ? upgrade : "the cluster has lost transactions that are archived")
+                obstacle: isInLog ? gap ?? upgrade : "the cluster has lost transactions that are archived")
             perform(machine.repositoryAnswered(answer, conditions), opened: (history, review))
         }
     }
 
     private func review(_ access: BackupAccess) {
         guard let archiver = archive?.archiver else { return ask { .failed("the archive is not open") } }
-        ask { [history = archiver.history] () throws(OperationFailure) in
-            try access.review(history)
+        ask { [history = archiver.history, checked = archive?.review.checkedEnd] () throws(OperationFailure) in
+            try access.review(history, checked: checked)
         } then: { [self] review in
             if let review, archive?.archiver === archiver {
                 archiver.environment = review.environment
@@ -289,7 +290,8 @@ package import Telemetry
         } done: { [self] result in
             switch result {
             case .success(let refusal): machine.tidyingEnded(refusal == nil ? .done : .deletionRefused)
-            case .failure(let failure): machine.tidyingEnded(.failed(failure.description))
+            case .failure(let failure):
+                machine.tidyingEnded(.failed(failure.description, isDamage: failure.isLostObject))
             }
         }
     }

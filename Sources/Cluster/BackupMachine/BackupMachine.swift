@@ -35,7 +35,7 @@ package struct BackupMachine: Sendable {
         case historyID(String?)
         /// `obstacle` is the reason why the history cannot be continued.
         case opened(history: String, ArchiveEnd, HistoryContents, obstacle: String?)
-        /// The contents are nil if the repository no longer has the history.
+        /// The contents are nil if the repository no longer has all of the history.
         case reviewed(history: String, HistoryContents?)
         case failed(String)
     }
@@ -65,6 +65,7 @@ package struct BackupMachine: Sendable {
 
     package static let interruptedBaseReason: String =
         "the base backup was interrupted by a change of master or of the repository's state"
+    package static let lostHistoryReason: String = "the repository no longer has all of this history"
     private static let reviewIntervalMs: Int = 30_000
     /// Stores charge for requests, so an idle cluster looks at its repository only this often.
     private static let idleReviewIntervalMs: Int = 3_600_000
@@ -167,7 +168,7 @@ package struct BackupMachine: Sendable {
         case .reviewed(let reviewed, let contents):
             guard reviewed == history else { return [] }
             guard let contents else {
-                return stopArchiving(conditions) + breakChain(reviewed, "the repository no longer has this history")
+                return stopArchiving(conditions) + breakChain(reviewed, Self.lostHistoryReason)
             }
             adopt(contents)
             tidying.historyReviewed()
@@ -192,7 +193,10 @@ package struct BackupMachine: Sendable {
         self.end = end
     }
 
-    package mutating func tidyingEnded(_ outcome: TidySchedule.Outcome) { tidying.ended(outcome) }
+    package mutating func tidyingEnded(_ outcome: TidySchedule.Outcome) {
+        if case .failed(_, isDamage: true) = outcome, outcome != tidying.outcome { schedule.isRepairDue = true }
+        tidying.ended(outcome)
+    }
 
     /// An operator has removed the cause of a failure.
     package mutating func retryRequested() { nextRequestMs = 0 }
@@ -321,7 +325,7 @@ package struct BackupMachine: Sendable {
         }
         if let reason = schedule.baseError { return "The last base backup has failed: \(reason)." }
         if let reason = schedule.drillError { return "The last restore drill has failed: \(reason)." }
-        if case .failed(let reason) = tidying.outcome {
+        if case .failed(let reason, _) = tidying.outcome {
             return "Old backups cannot be compacted or deleted: \(reason)."
         }
         let time: Moment = history == nil ? lastArchiving : end?.checkedAt ?? lastArchiving

@@ -22,8 +22,8 @@ package struct BackupSchedule: Sendable {
     package internal(set) var lastDrill: Moment?
     /// Whether the master's environment has changed since the newest base backup.
     var isOutdated: Bool = false
-    /// A new base backup may mend what a drill has found.
-    private var isRepairDue: Bool = false
+    /// A new base backup may mend what a drill or the retention has found.
+    var isRepairDue: Bool = false
     private(set) var baseError: String?
     private(set) var drillError: String?
     private var baseBackoff: Backoff = Backoff(initialMs: 2000, maxMs: retrySecondsMax * 1000)
@@ -67,7 +67,7 @@ package struct BackupSchedule: Sendable {
     }
 
     mutating func drillEnded(error: String?, at now: Moment) {
-        isRepairDue = error != nil && drillError == nil
+        if error != nil, drillError == nil { isRepairDue = true }
         drillError = error
         drillRetryAt = error == nil ? 0 : now.seconds + Self.retrySecondsMax
         if error == nil { lastDrill = now }

@@ -4,7 +4,7 @@ package struct TidySchedule: Sendable {
         case done
         /// The store has a retention rule of its own, or the credentials do not allow deletions.
         case deletionRefused
-        case failed(String)
+        case failed(String, isDamage: Bool = false)
     }
 
     /// This is the number of segments that compaction merges.

@@ -46,14 +46,16 @@ package struct ClusterFounder {
         let inherited: Restoration.Inheritance =
             try restored.map { directory throws(CommandFailure) in try restoration.inheritance(of: directory) }
             ?? Restoration.Inheritance()
+        let accounts: InitialAccounts? = user.map {
+            InitialAccounts(administrator: $0, password: password ?? generatedPassword)
+        }
+        if let restored, let user, let accounts { try restoration.add(accounts, named: user, to: restored) }
         let now = Int(WallClock.unixTimeMs() / 1000)
         let passwordPath = user != nil && password == nil ? installation.companionPath("admin.password") : nil
         let settings: NodeSettings = try installation.write(
             configuration(name, inherited), secret: Array(secret.utf8), files: inherited.files
         ) {
-            try FirstStart.record(
-                user.map { InitialAccounts(administrator: $0, password: password ?? generatedPassword) },
-                in: installation.dataPath)
+            try FirstStart.record(restored == nil ? accounts : nil, in: installation.dataPath)
             var tokens = try IssuedTokens(directory: installation.dataPath)
             try tokens.add(token, expiry: now + tokenLifetimeSeconds, now: now)
             if let passwordPath {

@@ -83,6 +83,10 @@ package struct Restoration {
     /// Checks the machine for `init`, and returns the restored data that the node is to start with, if there is any.
     func prepare(_ installation: Installation, _ terminal: Terminal) throws(CommandFailure) -> RestoredDirectory? {
         var found: RestoredDirectory? = RestoredDirectory(at: installation.dataPath, allowing: Installation.seededFiles)
+        if found == nil, request == nil, FileIO.exists(installation.dataPath + "/" + StartFiles.restoring) {
+            throw CommandFailure(
+                "the restore in \(installation.dataPath) is unfinished, and nothing was changed; repeat its command")
+        }
         let others: [String] =
             (found == nil ? [] : ["mariadb"])
             + (found == nil && request == nil ? [] : [StartFiles.restored, StartFiles.restoring])
@@ -108,6 +112,13 @@ package struct Restoration {
                 "this machine's time zone rules differ from the former master's, so NOW() may too; check timedatectl")
         }
         return directory
+    }
+
+    func add(_ accounts: InitialAccounts, named user: String, to directory: RestoredDirectory) throws(CommandFailure) {
+        try Self.reporting { () throws(OperationFailure) in
+            try directory.addAccount(user, by: accounts.statements, machine: machine)
+        }
+        try Self.giveToService(directory.path)
     }
 
     func inheritance(of directory: RestoredDirectory) throws(CommandFailure) -> Inheritance {

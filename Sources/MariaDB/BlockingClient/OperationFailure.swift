@@ -14,6 +14,12 @@ package struct OperationFailure: Error, CustomStringConvertible {
         return error
     }
 
+    package func adding(_ advice: String) -> OperationFailure {
+        var error: OperationFailure = OperationFailure("\(description); \(advice)")
+        error.number = number
+        return error
+    }
+
     /// Reports an error of another type by its description.
     package static func catching<Value, Failure>(_ body: () throws(Failure) -> Value) throws(OperationFailure) -> Value
     {

@@ -92,8 +92,25 @@ package struct TableDefinition: Equatable {
             start..<(item[start...].firstIndex { $0.depth == 0 && wordsAfterDefault.contains($0.word) } ?? item.count)
     }
 
+    /// The server prints only six digits of a FLOAT. It does not reveal the others for a NOT NULL column of an empty table.
+    private mutating func restoreFloatDefaults(of table: Table, on server: BlockingConnection) throws(OperationFailure)
+    {
+        for (index, item) in items.enumerated() where item.count > 2 && item[1].word == "float" {
+            guard let clause = Self.defaultClause(of: item), case let value = clause.dropFirst(),
+                Double(item[value].map(\.word).joined()) != nil
+            else { continue }
+            let column: String = String(decoding: item[0].bytes, as: UTF8.self)
+            let exact: String = try server.textValue(
+                "SELECT CAST(DEFAULT(t.\(column)) AS DOUBLE) FROM (SELECT 1) one LEFT JOIN \(table.quotedName) t ON TRUE LIMIT 1"
+            )
+            guard !exact.isEmpty else { continue }
+            items[index].replaceSubrange(value, with: [Token(blanks: [0x20], bytes: Array(exact.utf8), depth: 0)])
+        }
+    }
+
     /// - Parameter server: the table's server, on which this creates temporary tables.
     package mutating func restoreExactValues(of table: Table, on server: BlockingConnection) throws(OperationFailure) {
+        try restoreFloatDefaults(of: table, on: server)
         for (index, item) in items.enumerated()
         where item.count > 2 && item[0].isName && Self.typesWithLiteralDefault.contains(item[1].word)
             && item.contains(where: \.mayBeInexact)

@@ -4,6 +4,7 @@ import BlockingClient
 import ClusterModel
 import Digests
 import Glibc
+import StatementGate
 import SystemIO
 
 /// Replays archived transactions through the server's own replication thread, by giving them to it as its relay log.
@@ -24,6 +25,7 @@ final class ArchiveReplay {
     private(set) var reached: Position
     /// The time of the last transaction that was replayed.
     private(set) var time: Moment?
+    private(set) var memoryTables: EmptiedTables = EmptiedTables()
     private let plan: RestorePlan
     private let work: String
     private let launch: Launcher
@@ -76,6 +78,12 @@ final class ArchiveReplay {
             if type == .tableMap, event.dropFirst(Self.tableNameOffset).starts(with: Self.settingsTable) {
                 changesSettings = true
             }
+            if type == .query, !memoryTables.isEmpty, let query = QueryEvent(event) {
+                memoryTables.replayed(
+                    try LoggedStatement(query) { sql, collation throws(OperationFailure) in
+                        try server.connect().transcoded(sql, collationID: collation)
+                    })
+            }
             try relayLog.append(event, type: type)
         case .end(let gtid):
             try relayLog.endTransaction()
@@ -114,9 +122,9 @@ final class ArchiveReplay {
         let connection: BlockingConnection = try server.connect()
         try connection.run("RESET SLAVE ALL", "SET GLOBAL gtid_slave_pos='\(reached.gtid?.description ?? "")'")
         // MEMORY tables are empty after a start, so changes to them may find no row.
-        if try Table.all(on: connection).contains(where: { $0.engine == "MEMORY" }) {
-            try connection.run("SET GLOBAL slave_exec_mode=IDEMPOTENT")
-        }
+        let emptied: [Table] = try Table.all(on: connection).filter { $0.engine == "MEMORY" }
+        memoryTables.serverStarted(with: emptied.map { EmptiedTables.name($0.database, $0.name) })
+        if !memoryTables.isEmpty { try connection.run("SET GLOBAL slave_exec_mode=IDEMPOTENT") }
     }
 
     private func apply() throws(OperationFailure) {

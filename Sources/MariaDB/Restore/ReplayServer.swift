@@ -26,7 +26,7 @@ struct ReplayServer {
         let account: String = """
             SET SESSION sql_mode='', autocommit=1;
             CREATE OR REPLACE USER \(Self.user)@localhost IDENTIFIED BY '\(password)' PASSWORD EXPIRE NEVER;
-            GRANT ALL ON *.* TO \(Self.user)@localhost;
+            GRANT ALL ON *.* TO \(Self.user)@localhost WITH GRANT OPTION;
 
             """
         let own: [String] = [

@@ -14,6 +14,8 @@ package final class RestoredDatabase {
     package private(set) var time: Moment
     /// The master's environment at `position`, with the secret options that this machine or the backup supplies.
     package private(set) var environment: ServerEnvironment
+    /// The tables that have left the MEMORY engine, and so lack rows that no backup has.
+    private(set) var incompleteTables: [String] = []
     private let work: String
     private let progress: (String) -> Void
     private var server: ReplayServer?
@@ -56,6 +58,7 @@ package final class RestoredDatabase {
         try replay.run()
         server = replay.server
         position = replay.reached
+        incompleteTables = replay.memoryTables.converted.sorted()
         time = replay.time ?? time
         environment = revealed(replay.environment)
     }
@@ -99,17 +102,15 @@ package final class RestoredDatabase {
             }
         } catch {
             guard error.isLostObject, let other = plan.alternative else { throw error }
-            throw OperationFailure("\(error); ddbnode restore --base \(other.name) uses the previous base backup")
+            throw error.adding("a restore with --base \(other.name) uses the previous base backup")
         }
         try Self.unpacking { () throws(MariaDBServerError) in try unpacker.finishStream() }
         progress("preparing the base backup")
         try Self.unpacking(advice: "; it needs the backup's MariaDB series") { () throws(MariaDBServerError) in
             try unpacker.prepare()
         }
-        let options: [String: String] = Fields.decode(
-            (try? FileIO.readAll(datadir + "/backup-my.cnf", bytesMax: 1 << 20)) ?? [])
         try Self.unpacking { () throws(MariaDBServerError) in try BackupUnpacker.removeSourceServerFiles(in: datadir) }
-        return options
+        return unpacker.storedOptions
     }
 
     /// Runs a step of the unpacker, whose own message would speak of a snapshot.
@@ -127,6 +128,7 @@ package final class RestoredDatabase {
     /// Checks the tables, reads what only the history's earlier moments need, and records the drill. Returns the number
     /// of tables.
     package func completeDrill() throws(OperationFailure) -> Int {
+        if let table = incompleteTables.first { throw OperationFailure(EmptiedTables.explanation(table)) }
         let count: Int = try checkTables()
         let earlier: [History.Base] = try plan.history.bases(strictly: true).filter { $0.name != plan.base.name }
         progress("reading the earlier backups")

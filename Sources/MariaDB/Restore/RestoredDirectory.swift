@@ -115,7 +115,13 @@ package struct RestoredDirectory {
         try ArchiveIdentity.forget(on: connection)
         try ArchiveIdentity(clusterID: restored.plan.history.repository.clusterID, history: History.makeID()).store(
             on: connection)
-        let notes: [String] = try Self.endImport(on: connection) + Self.prepareEvents(on: connection)
+        var notes: [String] = try Self.endImport(on: connection) + Self.prepareEvents(on: connection)
+        if case let count = try connection.rows("XA RECOVER").count, count > 0 {
+            notes.append(
+                "Prepared XA transactions (\(count)) hold their locks until you commit or roll them back. XA RECOVER lists them."
+            )
+        }
+        notes += restored.incompleteTables.map { "The table \(EmptiedTables.explanation($0))." }
         try connection.run("SET GLOBAL gtid_slave_pos=''")
         let accounts: [[String]] = try connection.textRows(Self.accountsSQL)
         try restored.stop()
@@ -187,17 +193,35 @@ package struct RestoredDirectory {
 
     /// Makes the data a stranger to its repository, so that no configuration lets it write there, and stops its events.
     package mutating func makeClone(machine: DatabaseSettings) throws(OperationFailure) {
+        fields["clone"] = "yes"
+        try withServer(machine) { connection throws(OperationFailure) in
+            try writeRecord()
+            try ArchiveIdentity.forget(on: connection)
+            for sql in StoredSettings.storingSQL(name: "event_scheduler", value: "OFF") { try connection.run(sql) }
+        }
+    }
+
+    /// Creates an account from a password's hash, which the restored cluster's password validation may not allow later.
+    package func addAccount(_ user: String, by statements: [String], machine: DatabaseSettings) throws(OperationFailure)
+    {
+        try withServer(machine) { connection throws(OperationFailure) in
+            // An interrupted command may have created it with another password.
+            try connection.run(
+                "SET GLOBAL strict_password_validation = 0", "DROP USER IF EXISTS \(Quoting.identifier(user))@'%'")
+            for sql in statements { try connection.run(sql) }
+        }
+    }
+
+    private func withServer(_ machine: DatabaseSettings, _ body: (BlockingConnection) throws(OperationFailure) -> Void)
+        throws(OperationFailure)
+    {
         let work: String = path + "/" + StartFiles.restoring
         try? FileTree.remove(work)
         try OperationFailure.catching { () throws(SystemError) in try FileIO.createDirectories(work, mode: 0o700) }
         defer { try? FileTree.remove(work) }
-        fields["clone"] = "yes"
-        try writeRecord()
         let server: ReplayServer = try ReplayServer(
             MariaDBPrograms(server: machine.serverProgramPath), datadir: path + "/mariadb", work: work, environment)
-        let connection: BlockingConnection = try server.connect()
-        try ArchiveIdentity.forget(on: connection)
-        for sql in StoredSettings.storingSQL(name: "event_scheduler", value: "OFF") { try connection.run(sql) }
+        try body(try server.connect())
         try server.stop()
     }
 }

@@ -92,6 +92,9 @@ package struct TableRestore: Sendable {
             throw OperationFailure(
                 "a backup does not have the rows of \(original.quoted), whose engine is \(table.engine)")
         }
+        if case let name = EmptiedTables.name(table.database, table.name), restored.incompleteTables.contains(name) {
+            throw OperationFailure(EmptiedTables.explanation(name))
+        }
         let partial = QualifiedName(database: copy.database, table: "ddbnode_partial_restore").quoted
         let definition: TableDefinition = try Self.definition(of: table, on: scratch)
         try live.run(

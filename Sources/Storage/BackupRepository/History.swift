@@ -93,6 +93,13 @@ package struct History: Sendable {
         try Self.start(of: id, in: repository) == start
     }
 
+    /// Whether one history still grew after the other had begun. They then belong to two clusters, and neither replaces
+    /// the other.
+    func overlaps(_ other: History) -> Bool {
+        let (earlier, later): (History, History) = id < other.id ? (self, other) : (other, self)
+        return id != other.id && Self.idPrefix(at: Moment(seconds: earlier.endTime.seconds - 5)) > later.id
+    }
+
     private static func start(of id: String, in repository: Repository) throws(OperationFailure) -> Position? {
         do throws(OperationFailure) {
             return try repository.fields("\(id)/start.zst").map { Position(GTID($0["start"] ?? "")) }

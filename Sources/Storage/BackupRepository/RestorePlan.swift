@@ -82,7 +82,7 @@ package struct RestorePlan: Sendable {
                     "the latest history \(latest.id) has no base backup; choose an earlier one with --history: \(windows.joined(separator: "; "))"
                 )
             }
-            candidates.removeAll { $0.history.id != latest.id }
+            candidates.removeAll { !Self.mayBeLatest($0.history, beside: latest.id, in: histories) }
         }
         guard candidates.count == 1, let (history, bases) = candidates.first, let base = bases.last else {
             let problem: String =
@@ -96,6 +96,14 @@ package struct RestorePlan: Sendable {
         self.base = base
         target = request.target
         alternative = bases.dropLast().last
+    }
+
+    /// A restored copy of a cluster can run beside it and outlast it, so only the operator knows which one is meant. A copy
+    /// that has ended long before the original does not count.
+    private static func mayBeLatest(_ history: History, beside latestID: String, in histories: [History]) -> Bool {
+        guard history.id != latestID, let latest = histories.first(where: { $0.id == latestID }) else { return true }
+        return history.overlaps(latest)
+            && (history.id < latestID || latest.endTime.seconds - history.endTime.seconds < 3600)
     }
 
     /// A history that has been silent since a later one began has been replaced by it.

@@ -110,7 +110,7 @@ struct Retention {
                 guard error.isLostObject else { throw error }
                 continue
             }
-            guard let other, other.markTime.seconds > 0 else { continue }
+            guard let other, other.markTime.seconds > 0, !other.overlaps(history) else { continue }
             let end: Moment =
                 (try other.bases().filter { !$0.isFromFuture }.map(\.time) + [other.endTime]).max() ?? other.endTime
             guard end < cutoff else {

@@ -38,7 +38,7 @@ extension ClusterTier {
                 }
                 let version = "ddbnode \(try cluster.master.status("version")) (\(try cluster.master.status("commit")))\n"
                 #expect(Processes.shell("\(NodeProcess.binary) --version").output == version)
-                try waitUntil("the nodes agree on the protocol") { try cluster.slave(1).status("protocol.cluster") == "2" }
+                try waitUntil("the nodes agree on the protocol") { try cluster.slave(1).status("protocol.cluster") == "3" }
             }
         }
     }

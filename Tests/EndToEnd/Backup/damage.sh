@@ -66,6 +66,21 @@ ddbnode restore "${repository[@]}" --data after >/dev/null
 expect 5 restored after 'SELECT COUNT(*) FROM shop.orders'
 stop TERM 1
 
+say "a share that is rolled back to a snapshot"
+start_alone
+cp -a repository snapshot
+order 6
+history=$(status_of 1 backup.history)
+kill -STOP "${pids[1]}"
+rm -r repository && mv snapshot repository
+kill -CONT "${pids[1]}"
+order 7
+has_new_history() { [ "$(status_of 1 backup.history)" != "$history" ] && [ "$(status_of 1 backup.first_restorable)" != - ]; }
+eventually 90 has_new_history
+ddbnode restore "${repository[@]}" --data rolled >/dev/null
+expect 7 restored rolled 'SELECT COUNT(*) FROM shop.orders'
+stop TERM 1
+
 say "a share that is not mounted"
 mv repository share && mkdir repository
 start_alone

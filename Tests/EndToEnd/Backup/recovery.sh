@@ -7,13 +7,13 @@ source "$(dirname "$0")/support.sh"
 location=$DDBNODE_BACKUP_REPOSITORY
 unset DDBNODE_BACKUP_REPOSITORY
 (umask 077 && printf '\xef\xbb\xbf%s\r\n\r\n' "$(openssl rand -hex 32)" >backup.key)
-table_secret='hush "#1\x'
+table_secret='hush#1 "\x'
 echo "1;$(openssl rand -hex 32)" | openssl enc -aes-256-cbc -md sha1 -pass "pass:$table_secret" -out tables.key 2>/dev/null
 
 machine() { echo --listen "127.0.0.1:$((port + $1 - 1))" --config "$work/etc$1/node.json" --data "$work/node$1" --mysql-master-listen off --memory 512M --no-start; }
 run_node() { ddbnode --config "$work/etc$1/node.json" --no-console >>"node$1.log" 2>&1 & pids[$1]=$!; }
 # usage: app NUMBER SQL
-app() { mariadb --no-defaults -h 127.0.0.1 -P $((port + 99 + $1)) --ssl --disable-ssl-verify-server-cert -uapp -papp-secret -Ne "$2"; }
+app() { mariadb --no-defaults -h 127.0.0.1 -P $((port + 99 + $1)) --ssl --disable-ssl-verify-server-cert -uapp -pApp-secret-1 -Ne "$2"; }
 operator() { ddbnode console "$work/node$1" -e "$2"; }
 token_in() { grep -o 'ddb1:[^ ]*' "$1"; }
 # usage: page NUMBER NODE [FLAG...]   Runs the command of one block for a node, and checks the output that the page shows for it.
@@ -35,17 +35,21 @@ has_histories() { [ "$(ddbnode backup list --repository "$location" --key-file b
 say "a production cluster"
 # shellcheck disable=SC2046
 ddbnode init $(machine 1) --name shop >printed.log
+run_node 1
+eventually 60 grep 'the first start is complete' node1.log
+stop TERM 1
 python3 - "$location" "$work" "$table_secret" <<'PYTHON'
 import json, sys
 location, work, secret = sys.argv[1:]
 settings = json.load(open("etc1/node.json"))
 settings["backup"] = {"repository": location, "keyFile": f"{work}/backup.key", "keep": "30d"}
-settings["database"]["options"] |= {"plugin_load_add": "file_key_management", "file_key_management_filename": f"{work}/tables.key",
-                                    "file_key_management_filekey": secret, "old_mode": ""}
+settings["database"]["options"] |= {"plugin_load_add": "file_key_management;simple_password_check",
+                                    "file_key_management_filename": f"{work}/tables.key",
+                                    "file_key_management_filekey": secret, "innodb_encrypt_log": "ON", "old_mode": ""}
 json.dump(settings, open("etc1/node.json", "w"))
 PYTHON
 join_others
-operator 1 "CREATE USER app IDENTIFIED BY 'app-secret'"
+operator 1 "CREATE USER app IDENTIFIED BY 'App-secret-1'"
 operator 1 'GRANT ALL ON *.* TO app'
 app 1 "CREATE DATABASE shop; CREATE TABLE shop.t (id INT PRIMARY KEY) ENCRYPTED=YES; CREATE TABLE shop.ticks (id SERIAL); INSERT INTO shop.t VALUES (1)"
 app 1 'SET GLOBAL long_query_time = 3'
@@ -70,7 +74,7 @@ join_others
 expect '1,2' app 3 'SELECT GROUP_CONCAT(id) FROM shop.t'
 expect '3.000000 shop' app 3 "SELECT CONCAT(@@GLOBAL.long_query_time, @@GLOBAL.old_mode, ' shop')"
 expect TLS_ mariadb --no-defaults -h 127.0.0.1 -P $((port + 101)) --ssl --disable-ssl-verify-server-cert -uadmin "-p$password" -e "SHOW STATUS LIKE 'Ssl_cipher'"
-refuse 'ERROR' mariadb --no-defaults -h 127.0.0.1 -P $((port + 101)) --skip-ssl -uapp -papp-secret -e 'DO 1'
+refuse 'ERROR' mariadb --no-defaults -h 127.0.0.1 -P $((port + 101)) --skip-ssl -uapp -pApp-secret-1 -e 'DO 1'
 expect '"keep": "30d"' cat etc3/node.json
 ticks=$(app 1 'SELECT COUNT(*) FROM shop.ticks')
 has_ticked() { [ "$(app "$1" 'SELECT COUNT(*) FROM shop.ticks')" -gt "$ticks" ]; }

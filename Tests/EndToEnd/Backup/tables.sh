@@ -27,7 +27,7 @@ CREATE DATABASE Shop; USE shop;
 CREATE SEQUENCE s; CREATE TABLE Numbered (id INT PRIMARY KEY DEFAULT NEXTVAL(s), name VARCHAR(9)); INSERT INTO numbered (name) VALUES ('größer');
 CREATE TABLE derived (id INT PRIMARY KEY, hidden INT INVISIBLE DEFAULT 7, twice INT AS (2 * id) STORED, body TEXT, p POINT, FULLTEXT (body), CHECK (id > 0));
 INSERT INTO derived (id, body, p) VALUES (1, 'one', POINT(1, 2));
-CREATE TABLE parted (id INT PRIMARY KEY, f FLOAT, b BIT(3)) WITH SYSTEM VERSIONING PARTITION BY HASH (id) PARTITIONS 2;
+CREATE TABLE parted (id INT PRIMARY KEY, f FLOAT DEFAULT -1.2345678, b BIT(3)) WITH SYSTEM VERSIONING PARTITION BY HASH (id) PARTITIONS 2;
 CREATE TABLE `odd, one` (id INT PRIMARY KEY, e ENUM('👍', '?', 'a''b,(') DEFAULT '👍', s SET('😀', 'x'), v VARCHAR(9) DEFAULT '😀é', b BINARY(2) DEFAULT 0xC0FF,
     u VARCHAR(9) CHARSET utf16 DEFAULT '😀', n VARCHAR(20) DEFAULT CONCAT('INV-', NEXTVAL(s)) COMMENT 'no') CHARSET utf8mb4 WITH SYSTEM VERSIONING;
 REPLACE INTO `odd, one` (id, s) VALUES (1, 1), (1, 3);
@@ -39,7 +39,7 @@ new -e "SET time_zone = '+05:00'; INSERT INTO shop.days (at) VALUES ('2020-01-02
 # A base backup lacks this row, and the replay must get past its update.
 new -e 'CREATE TABLE shop.cache (id INT PRIMARY KEY, v INT) ENGINE=MEMORY; INSERT INTO shop.cache VALUES (1, 1)'
 ddbnode backup create "$node" >/dev/null
-new -e 'UPDATE shop.cache SET v = 2'
+new -e 'UPDATE shop.cache SET v = 2; RENAME TABLE shop.cache TO shop.kept; ALTER TABLE shop.kept ENGINE=InnoDB'
 # A stock replica crashes at this upsert, and the replay must not.
 new shop <<'SQL'
 CREATE TABLE parent (id INT PRIMARY KEY, k INT UNIQUE); INSERT INTO parent VALUES (1, 1);
@@ -48,7 +48,7 @@ INSERT INTO parent VALUES (11, 11), (12, 1) ON DUPLICATE KEY UPDATE id = 100;
 SQL
 expect 'base backup of' env DDBNODE_CONFIG=node.json DDBNODE_ROLE=master ddbnode backup list --repository "$DDBNODE_BACKUP_REPOSITORY/"
 # shellcheck disable=SC2016
-contents='SELECT at FROM days; SELECT * FROM numbered;  SELECT id, hidden, twice, body, ST_ASTEXT(p) FROM derived; SELECT id, f + 0e0, b + 0, row_end FROM parted FOR SYSTEM_TIME ALL ORDER BY 1, 3;
+contents='SELECT at FROM days; SELECT * FROM numbered;  SELECT id, hidden, twice, body, ST_ASTEXT(p) FROM derived; SELECT id, f + 0e0, DEFAULT(f) + 0e0, b + 0, row_end FROM parted FOR SYSTEM_TIME ALL ORDER BY 1, 4;
     SELECT *, row_start, row_end, DEFAULT(e), DEFAULT(v), HEX(DEFAULT(b)), DEFAULT(u) FROM `odd, one` FOR SYSTEM_TIME ALL ORDER BY row_end'
 printf 'CREATE TABLE gr\xf6\xdfe (id INT) PARTITION BY KEY (id) PARTITIONS 2; ALTER TABLE gr\xf6\xdfe TRUNCATE PARTITION p0' | new --default-character-set=latin1 shop
 expect truncate ddbnode log search "$node" --table shop.größe --kind truncate
@@ -57,5 +57,6 @@ before=$(new shop -e "$contents")
 new --comments -e '/*!40000 DROP DATABASE IF EXISTS Shop */'
 gtid=$(ddbnode log search "$node" --table SHOP.Numbered --kind drop | awk '/drop/ { print $2 }')
 for table in Numbered derived parted days 'odd, one'; do ddbnode restore-table "$node" "Shop.$table" --before-gtid "$gtid" --as "shop.$table"; done
+refuse 'was a MEMORY table' ddbnode restore-table "$node" shop.kept --before-gtid "$gtid"
 expect backup.scratch cat starts
-[ "$(new shop -e "$contents")" = "$before" ] || fail "the tables differ"
+[ "$(new shop -e "$contents")" = "$before" ] || fail "the tables differ: $(diff <(echo "$before") <(new shop -e "$contents"))"

@@ -1,3 +1,4 @@
+import ClusterModel
 import Glibc
 package import SystemIO
 
@@ -23,6 +24,8 @@ package final class BackupUnpacker: @unchecked Sendable {
     private let extractor: ChildProcess
     /// Streams of release 0.2.0 have not been filtered.
     private var filter: HiddenDirectoryFilter = HiddenDirectoryFilter()
+    /// The options of the encryption plugin, which `prepare` has found in the backup.
+    package private(set) var storedOptions: [String: String] = [:]
 
     /// Fails at once if either program is missing.
     ///
@@ -71,9 +74,29 @@ package final class BackupUnpacker: @unchecked Sendable {
         return true
     }
 
+    /// Quotes the encryption plugin's values in the backup's option file. mariadb-backup writes them bare, and then takes `#` in a password for
+    /// a comment.
+    private func quoteStoredOptions() throws(MariaDBServerError) {
+        let path: String = directory + "/backup-my.cnf"
+        guard let bytes = try? FileIO.readAll(path, bytesMax: 1 << 20) else { return }
+        var text: String = ""
+        for line in String(decoding: bytes, as: UTF8.self).split(separator: "\n") {
+            guard let (_, name, value) = line.wholeMatch(of: /(\w+)=(.+)/)?.output,
+                name.hasPrefix("file_key_management") || isSecretOption(String(name), value: String(value))
+            else {
+                text += line + "\n"
+                continue
+            }
+            storedOptions[String(name)] = String(value)
+            text += "\(name)=\(Quoting.stringLiteral(String(value), in: "\""))\n"
+        }
+        try System.writeOwnerOnlyFile(path, text)
+    }
+
     /// Runs crash recovery on the files.
     @discardableResult package func prepare() throws(MariaDBServerError) -> Bool {
         let log: ServerLog = try ServerLog(replacing: logPath)
+        try quoteStoredOptions()
         // The backup's own option file specifies the page size and the layout of the system tablespace.
         let arguments: [String] = [
             "--defaults-file=\(directory)/backup-my.cnf", "--prepare", "--target-dir=\(directory)",

@@ -125,6 +125,8 @@ package struct LoggedStatement: Sendable {
         var index: Int = first
         if tokens.word(index) == "if" { index += tokens.word(index + 1) == "not" ? 3 : 2 }
         var objects: [Object] = []
+        // `.t` is a table of the default database.
+        if tokens.isCharacter(index, ".") { index += 1 }
         while let name = tokens.tableName(at: index) {
             objects.append(Object(database: name.database.map(Self.text) ?? defaultDatabase, table: Self.text(name.table)))
             index = name.next + (["wait": 2, "nowait": 1][tokens.word(name.next)] ?? 0)

@@ -20,6 +20,8 @@ package final class ArchiveWriter {
     /// An environment that the history does not have yet, and the first epoch whose transactions ran in it.
     private var newEnvironment: (environment: ServerEnvironment, epoch: Epoch)?
     private var marks: MarkSchedule = MarkSchedule()
+    /// No further transaction was committed before this time, although a client can set its session's time to the past.
+    private var earliestCommit: Moment
 
     /// - Parameter binlogStart: the beginning of one of the server's binlog files, which has its format description.
     package init(_ history: History, binlogStart: [UInt8]) throws(OperationFailure) {
@@ -31,6 +33,7 @@ package final class ArchiveWriter {
         guard let format else { throw .transient("the binlog has no format description yet") }
         self.history = history
         last = history.end
+        earliestCommit = history.endTime
         head = Self.magic + format.bytesForResumingReplica(Digests.crc32)
     }
 
@@ -60,7 +63,8 @@ package final class ArchiveWriter {
                     throw OperationFailure("the log continues with \(gtid) after \(last)")
                 }
                 if newEnvironment != nil { try changeEnvironment(before: gtid) }
-                buffer += event
+                let isEarly: Bool = Int(EventHeader(event)?.timestamp ?? 0) < earliestCommit.seconds
+                if isEarly { buffer += Self.stamped(event, earliestCommit) } else { buffer += event }
             case .groupContinued: buffer += event
             case .groupEnded(let gtid):
                 buffer += event
@@ -81,6 +85,7 @@ package final class ArchiveWriter {
         let hasWritten: Bool = boundary != nil
         try storeCompleteTransactions(currentAt: time)
         guard let time else { return }
+        earliestCommit = Moment(seconds: time.seconds + 1)
         let isAwaited: Bool = awaited.map { $0 <= time && $0 > history.markTime } ?? false
         guard
             marks.isDue(
@@ -88,6 +93,13 @@ package final class ArchiveWriter {
                 format: history.format)
         else { return }
         try history.mark(time)
+    }
+
+    /// Changes the time of a GTID event, which a replay does not use.
+    static func stamped(_ gtidEvent: UnsafeRawBufferPointer, _ time: Moment) -> [UInt8] {
+        func bytes(_ number: UInt32) -> [UInt8] { withUnsafeBytes(of: number.littleEndian, Array.init) }
+        let event: [UInt8] = bytes(UInt32(clamping: time.seconds)) + gtidEvent.dropFirst(4).dropLast(checksumBytes)
+        return event + bytes(event.withUnsafeBytes { Digests.crc32(0, $0) })
     }
 
     private func changeEnvironment(before gtid: GTID) throws(OperationFailure) {

@@ -1,7 +1,5 @@
-import BinlogFormat
 import BlockingClient
 import ClusterModel
-import Digests
 
 /// Merges runs of small segments into one of the next level, so that a restore needs few requests.
 struct Compactor {
@@ -96,19 +94,12 @@ struct Compactor {
             case .format(let event): if bytes.isEmpty { bytes = ArchiveWriter.magic + event }
             case .begin(_, let time): commitTime = time
             case .event(let event):
-                if let time = commitTime.take() { bytes += stamped(event, time) } else { bytes += event }
+                // A reader limits a transaction's time by that of its segment, and the merged segment must keep this limit.
+                if let time = commitTime.take() { bytes += ArchiveWriter.stamped(event, time) } else { bytes += event }
             case .environment, .end: break
             }
             return true
         }
         return bytes
-    }
-
-    /// A reader limits a transaction's time by that of its segment. The GTID event keeps this limit, and a replay does not
-    /// use that event's time.
-    private static func stamped(_ gtidEvent: UnsafeRawBufferPointer, _ time: Moment) -> [UInt8] {
-        func bytes(_ number: UInt32) -> [UInt8] { withUnsafeBytes(of: number.littleEndian, Array.init) }
-        let event: [UInt8] = bytes(UInt32(clamping: time.seconds)) + gtidEvent.dropFirst(4).dropLast(checksumBytes)
-        return event + bytes(event.withUnsafeBytes { Digests.crc32(0, $0) })
     }
 }

@@ -1,8 +1,8 @@
 package import AdminAPI
-import BinlogFormat
+package import BinlogFormat
 package import BlockingClient
 import ClusterModel
-import StatementGate
+package import StatementGate
 
 /// Finds changes in the archive.
 package struct LogSearch {
@@ -137,12 +137,7 @@ package struct LogSearch {
 
     private func definitionChange(in event: UnsafeRawBufferPointer) throws(OperationFailure) -> Change? {
         guard let query = QueryEvent(event) else { return nil }
-        var sql: [UInt8] = query.sql
-        if let collation = query.clientCollationID, sql.contains(where: { $0 >= 0x80 }) {
-            sql = try transcode(sql, collation)
-        }
-        let mode: LexicalMode = LexicalMode(sqlModeBits: query.sqlMode, clientCollationID: nil)
-        return Self.definitionChange(LoggedStatement(sql, database: query.database, mode: mode))
+        return Self.definitionChange(try LoggedStatement(query, transcode: transcode))
     }
 
     /// Returns the names of the tables, and the statement's verbs. No other part of it is revealed.
@@ -152,5 +147,17 @@ package struct LogSearch {
         }
         let effect: LoggedStatement.Effect = statement.effect
         return Change(tables: effect.objects.map { "\($0.database).\($0.table ?? "*")" }, kinds: effect.verbs)
+    }
+}
+
+extension LoggedStatement {
+    package init(_ query: QueryEvent, transcode: ([UInt8], UInt16) throws(OperationFailure) -> [UInt8])
+        throws(OperationFailure)
+    {
+        var sql: [UInt8] = query.sql
+        if let collation = query.clientCollationID, sql.contains(where: { $0 >= 0x80 }) {
+            sql = try transcode(sql, collation)
+        }
+        self.init(sql, database: query.database, mode: LexicalMode(sqlModeBits: query.sqlMode, clientCollationID: nil))
     }
 }

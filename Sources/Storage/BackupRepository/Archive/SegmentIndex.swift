@@ -1,5 +1,6 @@
-import BlockingClient
-import ClusterModel
+package import BlockingClient
+package import ClusterModel
+import SystemIO
 
 /// Finds the segments that continue a history, for ascending sequence numbers. It lists a level only where the higher
 /// ones have a gap, because a store that refuses deletions keeps every merged segment.
@@ -56,5 +57,26 @@ struct SegmentIndex {
         for directory in due.suffix(3) { oldSegments += try history.oldSegments(in: directory) }
         oldDirectories = directories
         oldSegments = oldSegments.drop { $0.last.sequence <= sequence }
+    }
+}
+
+extension History {
+    /// Whether the store lists the whole log from a position on, as far as a base backup needs it. It does not if it was
+    /// rolled back to a snapshot while the master continued.
+    package func hasLog(from position: Position) throws(OperationFailure) -> Bool {
+        var reached: UInt64 = max(start.sequence, max(1, position.sequence) - 1)
+        let allPausesMs: [Int] = Array(repeatElement(repository.recheckPausesMs, count: 3).joined())
+        var pausesMs: ArraySlice<Int> = allPausesMs[...]
+        while true {
+            var index: SegmentIndex = SegmentIndex(self)
+            while reached < end.sequence, let segment = try index.segment(after: reached) {
+                reached = segment.last.sequence
+                pausesMs = allPausesMs[...]
+            }
+            // Compaction and retention delete segments meanwhile.
+            if reached < end.sequence { reached = max(reached, try bases().first?.position.sequence ?? 0) }
+            guard reached < end.sequence, let pauseMs = pausesMs.popFirst() else { return reached >= end.sequence }
+            SystemThread.pause(milliseconds: pauseMs)
+        }
     }
 }

@@ -38,7 +38,9 @@ struct DirectoryStore: ObjectStore {
 
     func get(_ name: String) throws(OperationFailure) -> [UInt8]? {
         do throws(SystemError) { return try FileIO.readAll(root + "/" + name, bytesMax: objectBytesMax) } catch {
-            throw failure(error)
+            // A stray file has the name of a directory.
+            guard error.code == ENOTDIR, name != repositoryHeaderName else { throw failure(error) }
+            return nil
         }
     }
 
@@ -48,7 +50,7 @@ struct DirectoryStore: ObjectStore {
             let names: [String] = try FileIO.entryNames(in: root + "/" + directory)
             return ObjectPage(names: names.filter { !$0.hasPrefix(".") && $0 > name }.sorted())
         } catch {
-            guard error.code == ENOENT else { throw failure(error) }
+            guard error.code == ENOENT || error.code == ENOTDIR else { throw failure(error) }
             return ObjectPage(names: [])
         }
     }
@@ -57,7 +59,7 @@ struct DirectoryStore: ObjectStore {
         // An interrupted write leaves a hidden file, which would keep its directory from being removed.
         let entries: [String] = (try? FileIO.entryNames(in: root + "/" + name)) ?? []
         if entries.allSatisfy({ $0.hasPrefix(".") }) { for entry in entries { unlink("\(root)/\(name)/\(entry)") } }
-        guard Glibc.remove(root + "/" + name) == 0 || [ENOENT, ENOTEMPTY].contains(errno) else {
+        guard Glibc.remove(root + "/" + name) == 0 || [ENOENT, ENOTDIR, ENOTEMPTY].contains(errno) else {
             throw failure(SystemError("remove \(name)"))
         }
     }

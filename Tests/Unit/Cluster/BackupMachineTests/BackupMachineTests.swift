@@ -247,6 +247,15 @@ struct BackupMachineTests {
         #expect(node.health == "Old backups cannot be compacted or deleted: broken." && node.tick() == [.tidy(expires: false)])
     }
 
+    @Test func `damage that the retention finds is followed by one base backup`() {
+        var node = Node.archiving()
+        node.machine.tidyingEnded(.failed("missing", isDamage: true))
+        #expect(node.tick() == [.takeBase])
+        node.machine.baseEnded(error: nil, node.conditions)
+        node.machine.tidyingEnded(.failed("missing", isDamage: true))
+        #expect(!node.tick().contains(.takeBase))
+    }
+
     @Test(arguments: [(BackupConditions.Duty.master, false, 25), (.master, true, 2880), (.slave, false, 24)])
     func `a node looks at its store once an hour, and a master every 30 seconds under writes`(
         duty: BackupConditions.Duty, hasWrites: Bool, count: Int

@@ -98,6 +98,32 @@ struct ArchiveTests {
         #expect(try archive.sequences(after: 1) == [2, 3] && !archive.history().isStored())
     }
 
+    @Test func `a gap in the log is found unless no base backup precedes it`() throws {
+        let archive = try TestArchive()
+        try archive.write(through: 9)
+        try archive.addBase(at: 7, time: 200)
+        let history = try archive.history()
+        #expect(try history.hasLog(from: .start))
+        archive.store.objects.withLock { $0 = $0.filter { !$0.key.contains(".0-1-5.") } }
+        #expect(try history.hasLog(from: .start))
+        try archive.addBase(at: 2, time: 100)
+        #expect(try [2, 5, 6].map { try history.hasLog(from: TestArchive.position($0)) } == [false, false, true])
+    }
+
+    @Test func `a transaction is not dated before the archive was last known to be complete`() throws {
+        let archive = try TestArchive()
+        let (writer, known) = (try archive.writer(), Moment.now.seconds - 10)
+        try writer.flush(currentAt: Moment(seconds: known))
+        try writer.append(TestArchive.transaction(1, at: 1000) + TestArchive.transaction(2, at: UInt32(known + 5)))
+        try writer.flush(currentAt: nil)
+        var (reader, times) = (ArchiveReader(try archive.history(), after: .start), [Int]())
+        _ = try reader.read { item in
+            if case .begin(_, let time) = item { times.append(time.seconds - known) }
+            return true
+        }
+        #expect(times == [1, 5])
+    }
+
     @Test func `a time after the last mark is refused, although a base backup is that new`() throws {
         let archive = try TestArchive()
         var history = try archive.history()

@@ -69,6 +69,17 @@ struct RetentionTests {
         #expect(archive.count(old) == 0)
     }
 
+    @Test func `a history that has run beside a later one is neither replaced nor deleted by it`() throws {
+        let (archive, original) = (try archive(), "20250101T000000Z-0000000a")
+        var history = try History(creating: original, in: archive.repository, after: .start)
+        archive.store.objects.withLock { $0 = $0.filter { !$0.key.contains(original + "/marks/") } }
+        try history.mark(Moment(seconds: Moment.now.seconds - 7200))
+        try archive.addBase(at: 0, time: 50, history: original)
+        #expect(#expect(throws: OperationFailure.self) { try plan(archive, .latest) }?.description.contains("--history") == true)
+        try archive.expire(before: Moment.now.seconds - 60)
+        #expect(archive.count(original + "/base/") == 2)
+    }
+
     @Test func `a base backup from a wrong clock neither hides a later one nor expires an earlier one`() throws {
         let archive = try TestArchive()
         for (sequence, time) in [(10, 200), (20, 9000), (30, 5), (40, 400)] { try archive.addBase(at: UInt64(sequence), time: time) }
@@ -81,7 +92,7 @@ struct RetentionTests {
     }
 
     @Test func `a base backup from the future does not make an earlier history the latest`() throws {
-        let (archive, later) = (try TestArchive(), "20260102T000000Z-0000000a")
+        let (archive, later) = (try TestArchive(), History.makeID())
         _ = try History(creating: later, in: archive.repository, after: .start)
         try archive.addBase(at: 1, time: Moment.now.seconds + 86_400)
         try archive.addBase(at: 1, time: Moment.now.seconds + 30, history: later)
