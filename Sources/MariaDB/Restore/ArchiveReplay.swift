@@ -52,9 +52,9 @@ final class ArchiveReplay {
         try prepareServer()
     }
 
-    func run() throws(OperationFailure) {
+    /// - Parameter reader: one that begins after the base backup.
+    func run(_ reader: inout ArchiveReader) throws(OperationFailure) {
         guard !plan.isComplete(at: reached) else { return }
-        var reader: ArchiveReader = ArchiveReader(plan.history, after: plan.base.position)
         do throws(OperationFailure) { _ = try reader.read(handle) } catch {
             // Damage after the target does not matter.
             guard error.isLostObject, plan.isComplete(at: reached) else { throw error }

@@ -41,6 +41,8 @@ package final class RestoredDatabase {
             throw OperationFailure("\(work) cannot be created: \(error)")
         }
         try requireFreeSpace(in: work, forBytes: plan.base.bytes)
+        var reader: ArchiveReader = ArchiveReader(plan.history, after: plan.base.position)
+        if !plan.isComplete(at: position) { reader.prefetch() }
         let secrets: [String: String] = try unpack(programs).merging(machine.options.map { ($0.name, $0.value) }) { $1 }
         func revealed(_ environment: ServerEnvironment) -> ServerEnvironment {
             var complete: ServerEnvironment = environment
@@ -55,7 +57,7 @@ package final class RestoredDatabase {
             [datadir] environment throws(OperationFailure) in
             try ReplayServer(programs, datadir: datadir, work: work, revealed(environment))
         }
-        try replay.run()
+        try replay.run(&reader)
         server = replay.server
         position = replay.reached
         incompleteTables = replay.memoryTables.converted.sorted()

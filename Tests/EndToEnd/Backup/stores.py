@@ -237,11 +237,12 @@ def day(home: Path) -> None:
         for name, contents in (("a bucket", objects()), ("a bucket that deletes nothing", sources | objects())):
             store.load(contents)
             store.counts.clear()
-            pairs = [(timed(), timed("--repository", f"s3://{BUCKET}/p", "--endpoint", store.endpoint)) for _ in range(3)]
-            local, remote = sorted(pairs, key=lambda pair: pair[1] / pair[0])[1]
+            pairs = [(timed(), timed("--repository", f"s3://{BUCKET}/p", "--endpoint", store.endpoint)) for _ in range(5)]
+            local, remote = sorted(pairs, key=lambda pair: pair[1] / pair[0])[2]
             requests = store.counts["requests"] // len(pairs)
             print(f"{count} segments in {name}: {requests} requests and {remote:.1f} s, and {local:.1f} s from a directory ({remote / local:.2f})")
             require(requests <= 1000, "that is more than 1,000 requests")
+            require(remote <= 1.3 * local, "that is more than 1.3 times as long")
 
 
 PARTS: dict[str, list[Callable[[Path], None]]] = {

@@ -24,10 +24,28 @@ package struct ArchiveReader {
     private var tracker: GroupTracker = GroupTracker()
     private var isSkipping: Bool = false
     private var isStopped: Bool = false
+    private var prefetched: Pending<SegmentFetcher>?
 
     package init(_ history: History, after position: Position) {
         self.history = history
         self.position = position
+    }
+
+    /// Downloads the first segments in the background, while the caller does other work.
+    package mutating func prefetch() {
+        let fetcher: SegmentFetcher = makeFetcher(avoiding: nil)
+        prefetched = Pending { () throws(OperationFailure) in
+            try fetcher.request(partsMax: 256)
+            return fetcher
+        }
+    }
+
+    private func makeFetcher(avoiding avoided: Segment?) -> SegmentFetcher {
+        var index: SegmentIndex = SegmentIndex(history)
+        return SegmentFetcher(history, after: position.sequence, through: history.end.sequence) {
+            sequence throws(OperationFailure) in
+            try index.segment(after: sequence, avoiding: avoided)
+        }
     }
 
     /// Reads to the history's end, or until `body` returns false for the beginning of a transaction.
@@ -40,12 +58,10 @@ package struct ArchiveReader {
         var stuckAt: Position?
         var lost: (segment: Segment, failure: OperationFailure)?
         while true {
-            var index: SegmentIndex = SegmentIndex(history)
             // Another segment may have the same transactions as one that cannot be read.
             let avoided: Segment? = pausesMs.count.isMultiple(of: 2) ? nil : lost?.segment
-            let found: (segment: Segment, failure: OperationFailure)? = try read(through: history.end.sequence, body) {
-                sequence throws(OperationFailure) in try index.segment(after: sequence, avoiding: avoided)
-            }
+            let found: (segment: Segment, failure: OperationFailure)? = try read(
+                from: (try? prefetched.take()?.value()) ?? makeFetcher(avoiding: avoided), body)
             if isStopped || position.sequence >= history.end.sequence { return isStopped }
             if stuckAt != position {
                 stuckAt = position
@@ -61,7 +77,10 @@ package struct ArchiveReader {
     /// Reads consecutive segments completely.
     mutating func read(_ segments: [Segment], _ body: Body) throws(OperationFailure) {
         var rest: ArraySlice<Segment> = segments[...]
-        if let lost = try read(through: .max, body, findSegment: { _ in rest.popFirst() }) { throw lost.failure }
+        let fetcher: SegmentFetcher = SegmentFetcher(history, after: position.sequence, through: .max) { _ in
+            rest.popFirst()
+        }
+        if let lost = try read(from: fetcher, body) { throw lost.failure }
     }
 
     private var gap: OperationFailure {
@@ -73,10 +92,8 @@ package struct ArchiveReader {
 
     /// Returns a segment that could not be read, and of which `body` has received nothing.
     private mutating func read(
-        through end: UInt64, _ body: Body, findSegment: @escaping (UInt64) throws(OperationFailure) -> Segment?
+        from fetcher: SegmentFetcher, _ body: Body
     ) throws(OperationFailure) -> (segment: Segment, failure: OperationFailure)? {
-        var fetcher: SegmentFetcher = SegmentFetcher(
-            history, after: position.sequence, through: end, findSegment: findSegment)
         while !isStopped, let part = try fetcher.next() {
             let bytes: [UInt8]
             do throws(OperationFailure) { bytes = try part.bytes.value() } catch {

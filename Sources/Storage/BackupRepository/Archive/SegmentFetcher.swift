@@ -1,8 +1,8 @@
 import BlockingClient
 import ClusterModel
 
-/// Downloads the objects of consecutive segments ahead of their use.
-struct SegmentFetcher {
+/// Downloads the objects of consecutive segments ahead of their use. One thread at a time may use it.
+final class SegmentFetcher: @unchecked Sendable {
     struct Part {
         let segment: Segment
         let index: Int
@@ -14,7 +14,7 @@ struct SegmentFetcher {
 
     private let history: History
     private let end: UInt64
-    private var findSegment: (UInt64) throws(OperationFailure) -> Segment?
+    private let findSegment: (UInt64) throws(OperationFailure) -> Segment?
     /// The segment whose parts are being requested, and its next part.
     private var current: (segment: Segment, part: Int)?
     private var planned: UInt64
@@ -33,16 +33,22 @@ struct SegmentFetcher {
     }
 
     /// Returns nil at the end, and at a gap.
-    mutating func next() throws(OperationFailure) -> Part? {
-        while hasMore, requested.count < Self.requestsMax,
-            requested.reduce(0, { $0 + $1.segment.bytes / $1.segment.partCount }) < Self.bytesMax
-        {
-            try requestPart()
-        }
+    func next() throws(OperationFailure) -> Part? {
+        try request(partsMax: Self.requestsMax)
         return requested.isEmpty ? nil : requested.removeFirst()
     }
 
-    private mutating func requestPart() throws(OperationFailure) {
+    func request(partsMax: Int) throws(OperationFailure) {
+        while hasMore, requested.count < partsMax,
+            requested.reduce(0, { $0 + $1.segment.bytes / $1.segment.partCount }) < Self.bytesMax
+        {
+            // `next` passes a failure on.
+            _ = try? requested.dropLast(Self.requestsMax - 1).last?.bytes.value()
+            try requestPart()
+        }
+    }
+
+    private func requestPart() throws(OperationFailure) {
         if current == nil, planned < end { current = try findSegment(planned).map { ($0, 0) } }
         guard let (segment, index) = current else { return hasMore = false }
         let bytes: Pending<[UInt8]> = Pending { [history] () throws(OperationFailure) in

@@ -34,6 +34,19 @@ struct ArchiveTests {
         #expect(read == Array(1...70))
     }
 
+    @Test func `a reader that has prefetched reads each transaction once, also beyond what it has prefetched`() throws {
+        let archive = try TestArchive()
+        try archive.write(through: 300)
+        var (reader, read) = (ArchiveReader(try archive.history(), after: .start), [UInt64]())
+        reader.prefetch()
+        try Housekeeper().compact(archive.history())
+        _ = try reader.read { item in
+            if case .end(let gtid) = item { read.append(gtid.sequence) }
+            return true
+        }
+        #expect(read == Array(1...300))
+    }
+
     @Test func `compaction keeps each transaction's environment, and the limit on its time`() throws {
         let archive = try TestArchive()
         for (epoch, mode) in [(1, "a"), (2, "b")] {
