@@ -98,7 +98,11 @@ package struct RestoredDirectory {
         self.path = path
         fields = Fields.prefixed("key.", repositoryKeys)
         do throws(OperationFailure) {
-            try install(try RestoredDatabase(plan, work: work + "/work", machine: machine, progress: progress))
+            let restored: RestoredDatabase = try RestoredDatabase(
+                plan, work: work + "/work", machine: machine, progress: progress)
+            // The final sync would write them to the disk.
+            try? FileTree.remove(downloads)
+            try install(restored)
         } catch {
             guard ((try? FileIO.entryNames(in: downloads)) ?? []).isEmpty else {
                 throw OperationFailure("\(error)\nThe same command continues with the downloads in \(work).")
