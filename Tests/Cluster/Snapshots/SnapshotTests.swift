@@ -171,7 +171,7 @@ extension ClusterTier {
                 try Processes.hold(unpacker)
                 kill(pid, SIGCONT)
                 try waitUntil("the master ends the copy") { Processes.isGone(pid) }
-                #expect(cluster.master.logText.contains("the joiner read nothing"))
+                try waitUntil("it logs the reason") { cluster.master.logText.contains("the joiner read nothing") }
                 // Whatever the copy held is free again.
                 try cluster.master.connect().ok("INSERT INTO d.t VALUES (100000, 'meanwhile')")
                 try cluster.requireFollowing()
