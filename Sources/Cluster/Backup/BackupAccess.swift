@@ -15,7 +15,7 @@ import Restore
 import Synchronization
 import SystemIO
 
-/// What the master has just found in its history and on its server.
+/// The state of the master's history and of its server at the last review.
 struct Review: Sendable {
     let bases: [History.Base]
     let environment: ServerEnvironment

@@ -26,7 +26,7 @@ package struct RestoredDirectory {
     package var position: String { fields["position"] ?? "" }
     package var time: String { fields["time"] ?? "" }
     package var isClone: Bool { fields["clone"] != nil }
-    /// What the restore has changed, or what the operator must know.
+    /// Messages for the operator about the restore's changes and limits.
     package var notes: [String] { Fields.group("note.", in: fields).sorted(by: <).map(\.value) }
     /// Whether an account can create others.
     package var hasAdministrator: Bool { fields["administrator"] != nil }

@@ -40,7 +40,7 @@ package enum SecretFile {
         package init(description: String) { self.description = description }
     }
 
-    /// Who may read a file besides its owner.
+    /// The users who may read a file besides its owner.
     package enum Readers { case nobody, group, anyone }
 
     /// Returns the file's trimmed contents.

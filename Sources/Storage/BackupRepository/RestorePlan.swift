@@ -4,7 +4,7 @@ import SystemIO
 
 /// The history and the base backup from which a target is reached.
 package struct RestorePlan: Sendable {
-    /// What an operator asks for.
+    /// An operator's choice of the target.
     package struct Request: Sendable {
         package var target: RestoreTarget
         /// The only history and the only base backup to consider.

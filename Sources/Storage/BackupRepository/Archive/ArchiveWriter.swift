@@ -37,7 +37,7 @@ package final class ArchiveWriter {
         head = Self.magic + format.bytesForResumingReplica(Digests.crc32)
     }
 
-    /// States the environment of this master's transactions. Those of earlier epochs keep the history's last one.
+    /// States the environment of this master's transactions. Transactions of earlier epochs keep theirs.
     package func describe(_ environment: ServerEnvironment, from epoch: Epoch) throws(OperationFailure) {
         var recorded: ServerEnvironment?
         do throws(OperationFailure) { recorded = try history.lastEnvironment.map(history.environment) } catch {
