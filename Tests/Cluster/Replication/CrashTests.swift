@@ -44,6 +44,21 @@ extension ClusterTier {
 
         @Test func `a slave's node is killed`() throws { try run { try restart($0.slave(1)) } }
         @Test func `a slave's database is killed`() throws { try run { try restartDatabase($0.slave(1)) } }
+
+        @Test func `a slave starts although a crash has left its replication files incomplete`() throws {
+            var damages = [("relay-log.info", "./relay.000099\n4\n\n4\n0\n"), ("master.info", "")]
+            try run { cluster in
+                let slave = cluster.slave(1)
+                let database = try #require(slave.databasePID)
+                slave.kill()
+                try waitUntil("its database ends with it") { Processes.isGone(database) }
+                let (name, text) = damages.removeFirst()
+                try Files.write(text, to: "\(slave.data)/mariadb/\(name)")
+                try slave.launch()
+                try slave.waitUntilServing()
+            }
+        }
+
         @Test func `the master's node is killed`() throws { try run { try restart($0.master) } }
         @Test func `the master's database is killed`() throws { try run { try restartDatabase($0.master) } }
     }

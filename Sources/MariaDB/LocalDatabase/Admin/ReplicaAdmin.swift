@@ -27,9 +27,11 @@ import StatementGate
             MASTER_USE_GTID=slave_pos, MASTER_CONNECT_RETRY=1, MASTER_SSL=0, MASTER_SSL_VERIFY_SERVER_CERT=0, MASTER_HEARTBEAT_PERIOD=5
             """
         let repair = position.map { ["SET GLOBAL gtid_slave_pos='\($0.gtid?.description ?? "")'"] } ?? []
-        // `init_slave` runs in the applier thread's session each time the thread starts.
+        // A crash can leave relay-log.info naming a file that is gone, and only RESET SLAVE then lets the server replicate again. It keeps
+        // the applied position. `init_slave` runs in the applier thread's session each time the thread starts.
         control.runInOrder(
-            ["STOP SLAVE"] + repair + [source, "SET GLOBAL init_slave='\(SessionVariables.applierSetupSQL)'", "START SLAVE"], done: done)
+            ["STOP SLAVE", "RESET SLAVE"] + repair + [source, "SET GLOBAL init_slave='\(SessionVariables.applierSetupSQL)'", "START SLAVE"],
+            done: done)
     }
 
     package func readStatus(_ done: @escaping LocalDatabase.ResultHandler<Status>) {
