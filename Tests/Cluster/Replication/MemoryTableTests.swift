@@ -12,10 +12,11 @@ extension ClusterTier {
                 let client = try cluster.master.connect()
                 try client.ok("CREATE DATABASE d")
                 try client.ok("CREATE TABLE d.kept (id INT PRIMARY KEY)")
-                try client.ok("CREATE TABLE d.`my rows` (id INT AUTO_INCREMENT PRIMARY KEY, v INT CHECK (v > 0)) ENGINE=MEMORY")
+                try client.ok(
+                    "CREATE TABLE d.`my rows` (id INT AUTO_INCREMENT PRIMARY KEY, v INT CHECK (v > 0), `un``seen` INT INVISIBLE) ENGINE=MEMORY")
                 try client.ok("CREATE TABLE d.watched (id INT PRIMARY KEY) ENGINE=MEMORY")
                 try client.ok("CREATE TRIGGER d.seen AFTER INSERT ON d.watched FOR EACH ROW INSERT INTO d.kept VALUES (NEW.id)")
-                try client.ok("INSERT INTO d.`my rows` VALUES (1, 1), (2, 2)")
+                try client.ok("INSERT INTO d.`my rows` (id, v, `un``seen`) VALUES (1, 1, 5), (2, 2, 6)")
                 try client.ok("INSERT INTO d.watched VALUES (7)")
                 try cluster.waitForSlaves()
                 try body(cluster)
@@ -49,6 +50,7 @@ extension ClusterTier {
                 try cluster.master.connect().ok("DELETE FROM d.watched")
                 try requireEverywhere(["1|9", "3|3"], cluster)
                 #expect(try slave.connect().rows("SELECT id FROM d.kept") == ["7"], "no trigger ran again")
+                #expect(try slave.connect().rows("SELECT `un``seen` FROM d.`my rows` WHERE id = 1") == ["5"])
             }
         }
 

@@ -1,3 +1,4 @@
+import ClusterModel
 package import EventLoop
 package import MariaDBConnector
 package import NodeLogging
@@ -16,7 +17,8 @@ package import NodeLogging
     private static let startDelayMs = 200
 
     private static let listTablesSQL = """
-        SELECT CONCAT('`', REPLACE(TABLE_SCHEMA, '`', '``'), '`.`', REPLACE(TABLE_NAME, '`', '``'), '`') AS name FROM information_schema.TABLES t \
+        SELECT CONCAT('`', REPLACE(TABLE_SCHEMA, '`', '``'), '`.`', REPLACE(TABLE_NAME, '`', '``'), '`') AS name, TABLE_SCHEMA, TABLE_NAME \
+        FROM information_schema.TABLES t \
         WHERE ENGINE = 'MEMORY' AND TABLE_TYPE = 'BASE TABLE'
         """
 
@@ -70,21 +72,30 @@ package import NodeLogging
         connection.query(Self.openAllTablesSQL) { [weak self] _ in
             self?.connection.query(Self.listRewritableTablesSQL) { [weak self] result in
                 switch result {
-                case .success(let tables): self?.rewriteTables(tables.rows.compactMap { $0.first ?? nil }[...])
+                case .success(let tables): self?.rewriteTables(tables.rows.map { $0.map { $0 ?? "" } }[...])
                 case .failure(let error): self?.finishRewrite("\(error)")
                 }
             }
         }
     }
 
-    private func rewriteTables(_ tables: ArraySlice<String>) {
-        guard let table = tables.first else { return finishRewrite(nil) }
+    /// - Parameter tables: rows of `listTablesSQL`.
+    private func rewriteTables(_ tables: ArraySlice<[String]>) {
+        guard let row = tables.first, case let table = row[0] else { return finishRewrite(nil) }
+        // `*` would omit invisible columns.
+        let listColumns: String = """
+            SET @columns = (SELECT GROUP_CONCAT('`', REPLACE(COLUMN_NAME, '`', '``'), '`' ORDER BY ORDINAL_POSITION) FROM information_schema.COLUMNS \
+            WHERE TABLE_SCHEMA = \(Quoting.stringLiteral(row[1])) AND TABLE_NAME = \(Quoting.stringLiteral(row[2])))
+            """
+        func withColumns(_ before: String, _ after: String) -> String {
+            "EXECUTE IMMEDIATE CONCAT(\(Quoting.stringLiteral(before)), @columns, \(Quoting.stringLiteral(after)))"
+        }
         // Row order and AUTO_INCREMENT values are preserved. The index hint fails on a view, which would run a client's functions with the
         // node's privileges.
         let statements = [
             "SET SESSION lock_wait_timeout=1, sql_mode='NO_AUTO_VALUE_ON_ZERO', check_constraint_checks=0", "LOCK TABLES \(table) WRITE",
-            "CREATE OR REPLACE TEMPORARY TABLE \(Self.temporaryTableName) SELECT * FROM \(table) USE INDEX ()", "TRUNCATE TABLE \(table)",
-            "INSERT INTO \(table) SELECT * FROM \(Self.temporaryTableName)",
+            listColumns, withColumns("CREATE OR REPLACE TEMPORARY TABLE \(Self.temporaryTableName) SELECT ", " FROM \(table) USE INDEX ()"),
+            "TRUNCATE TABLE \(table)", withColumns("INSERT INTO \(table) (", ") SELECT * FROM \(Self.temporaryTableName)"),
         ]
         connection.runInOrder(statements) { [weak self] result in
             guard let self else { return }
