@@ -311,7 +311,10 @@ for name in $tiers; do
     leave_running 0
 done
 # The failures are repeated, because the output of other tiers has buried them.
-for name in "${failed[@]}"; do grep -s -m 8 -A 3 '^✘' ".build/test-$name.log" | cut -c 1-600 >&2 || true; done
+for name in "${failed[@]}"; do
+    log=.build/test-$name.log
+    { grep -s -m 8 -A 3 -E '^(✘|BROKEN)' "$log" || tail -n 25 "$log" 2>/dev/null; } | cut -c 1-600 >&2 || true
+done
 [ ${#failed[@]} -eq 0 ] || fail "failed: ${failed[*]}"
 say "== passed: ${passed[*]:-nothing}"
 [ ${#skipped[@]} -eq 0 ] || say "== skipped, because this machine cannot run them: ${skipped[*]}"
