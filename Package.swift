@@ -195,8 +195,8 @@ let product: [Target] = [
     module(
         "Sources/MariaDB/Import",
         [
-            "AdminAPI", "BinlogFormat", "BlockingClient", "COpenSSL", "CSystem", "ClusterModel", "Digests", "ImportMachine", "LocalDatabase",
-            "NodeConfig", "StatementGate", "SystemIO",
+            "AdminAPI", "BinlogFormat", "BlockingClient", "CSystem", "ClusterModel", "Digests", "ImportMachine", "LocalDatabase", "NodeConfig",
+            "StatementGate", "SystemIO",
         ]),
     pure("Sources/MariaDB/ImportMachine", ["AdminAPI", "ClusterModel"]),
     module("Sources/MariaDB/BlockingClient", ["CMariaDB", "ClusterModel", "Digests", "LocalDatabase", "TableChecksums"]),

@@ -147,11 +147,10 @@ package struct Installation {
         text.set("cluster.secretFile", companionPath("secret"))
         guard !isWitness else { return text }
         if let serverProgram { text.set("database.program", serverProgram) }
-        var disk = statvfs()
         var path = dataPath
-        while statvfs(path, &disk) != 0, path != "/" { path = TextFile.parentDirectory(of: path) }
+        while FileTree.freeBytes(in: path) == nil, path != "/" { path = TextFile.parentDirectory(of: path) }
         let memory = memoryBytes ?? MachineResources().memoryBytes ?? 0
-        let sizing = DatabaseSizing(memoryBytes: memory, diskFreeBytes: Int(clamping: disk.f_bavail * disk.f_frsize))
+        let sizing = DatabaseSizing(memoryBytes: memory, diskFreeBytes: FileTree.freeBytes(in: path) ?? 0)
         text.set("database.options", object: options.merging(sizing.options) { $1 })
         return text
     }

@@ -18,6 +18,7 @@ package final class BlockingConnection: @unchecked Sendable {
         2002, 2003, 2005, 2006, 2013, 2026, 1040, 1053, 1158, 1160, 1205, 1213, 1317, 1412, 1927,
     ]
     private static let tlsErrorNumber: UInt32 = 2026
+    private static let missingTableNumber: UInt32 = 1146
 
     private let handle: UnsafeMutablePointer<MYSQL>
     /// The server's name in error messages.
@@ -146,6 +147,14 @@ package final class BlockingConnection: @unchecked Sendable {
     /// data and DDL.
     package func textRows(_ sql: String) throws(OperationFailure) -> [[String]] {
         try rows(sql).map { row in row.map { String(decoding: $0 ?? [], as: UTF8.self) } }
+    }
+
+    /// Reads from one of the node's tables, which exists only once it has been needed.
+    package func textRowsIfPresent(_ sql: String) throws(OperationFailure) -> [[String]] {
+        do throws(OperationFailure) { return try textRows(sql) } catch {
+            guard error.number == Self.missingTableNumber else { throw error }
+            return []
+        }
     }
 
     package func textColumn(_ sql: String) throws(OperationFailure) -> [String] {

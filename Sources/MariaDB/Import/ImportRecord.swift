@@ -23,7 +23,6 @@ final class ImportRecord {
         case sourceState = "source_state", sourceWrites = "source_writes"
     }
 
-    private static let missingTableNumber: UInt32 = 1146
     private static let notesMax: Int = 200
 
     /// The connection on which the record and the followed transactions are committed.
@@ -35,10 +34,8 @@ final class ImportRecord {
         connection = try cluster.connect(.main)
         self.onChange = onChange
         try cluster.awaitEarlierWorker(on: connection)
-        do throws(OperationFailure) {
-            values = try connection.textDictionary("SELECT name, value FROM ddbnode.import")
-        } catch {
-            guard error.number == Self.missingTableNumber else { throw error }
+        for row in try connection.textRowsIfPresent("SELECT name, value FROM ddbnode.import") {
+            values[row[0]] = row[1]
         }
         onChange(state)
     }

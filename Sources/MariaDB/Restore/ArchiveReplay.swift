@@ -122,8 +122,7 @@ final class ArchiveReplay {
         let connection: BlockingConnection = try server.connect()
         try connection.run("RESET SLAVE ALL", "SET GLOBAL gtid_slave_pos='\(reached.gtid?.description ?? "")'")
         // MEMORY tables are empty after a start, so changes to them may find no row.
-        let emptied: [Table] = try Table.all(on: connection).filter { $0.engine == "MEMORY" }
-        memoryTables.serverStarted(with: emptied.map { EmptiedTables.name($0.database, $0.name) })
+        memoryTables.serverStarted(with: try Table.all(on: connection))
         if !memoryTables.isEmpty { try connection.run("SET GLOBAL slave_exec_mode=IDEMPOTENT") }
     }
 

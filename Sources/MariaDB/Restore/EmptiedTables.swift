@@ -1,3 +1,4 @@
+import BlockingClient
 import StatementGate
 
 /// Follows the MEMORY tables that a start of the replay's server has emptied. Their rows matter only once ALTER TABLE
@@ -6,10 +7,8 @@ import StatementGate
 /// A name is `database.table` in lower case, because the server may ignore case.
 struct EmptiedTables {
     private var emptied: Set<String> = []
-    /// The tables that may have got another engine while they lacked rows.
-    private(set) var converted: Set<String> = []
 
-    var isEmpty: Bool { emptied.isEmpty && converted.isEmpty }
+    var isEmpty: Bool { emptied.isEmpty }
 
     static func name(_ database: String, _ table: String) -> String { "\(database).\(table)".lowercased() }
 
@@ -17,7 +16,14 @@ struct EmptiedTables {
         "\(name) was a MEMORY table before its engine was changed, and the backup lacks its rows of that time"
     }
 
-    mutating func serverStarted(with names: [String]) { emptied.formUnion(names) }
+    mutating func serverStarted(with tables: [Table]) {
+        emptied.formUnion(tables.filter { $0.engine == "MEMORY" }.map { Self.name($0.database, $0.name) })
+    }
+
+    /// Returns the tables that have got another engine while they lacked rows.
+    func converted(among tables: [Table]) -> [String] {
+        tables.filter { $0.engine != "MEMORY" }.map { Self.name($0.database, $0.name) }.filter(emptied.contains)
+    }
 
     mutating func replayed(_ statement: LoggedStatement) {
         let effect: LoggedStatement.Effect = statement.effect
@@ -28,19 +34,11 @@ struct EmptiedTables {
             let databases: [String] = effect.objects.filter { $0.table == nil }.map { Self.name($0.database, "") }
             func stays(_ name: String) -> Bool { !names.contains(name) && !databases.contains(where: name.hasPrefix) }
             emptied = emptied.filter(stays)
-            converted = converted.filter(stays)
             return
-        }
-        if statement.verb == "alter", let name = names.first, emptied.contains(name),
-            statement.mentions(where: { $0 == "engine" }), !statement.mentions(where: ["memory", "heap"].contains)
-        {
-            emptied.remove(name)
-            converted.insert(name)
         }
         guard effect.verbs.contains("rename") else { return }
         for index in stride(from: 1, to: names.count, by: 2) {
             if emptied.remove(names[index - 1]) != nil { emptied.insert(names[index]) }
-            if converted.remove(names[index - 1]) != nil { converted.insert(names[index]) }
         }
     }
 }

@@ -60,7 +60,9 @@ package final class RestoredDatabase {
         try replay.run(&reader)
         server = replay.server
         position = replay.reached
-        incompleteTables = replay.memoryTables.converted.sorted()
+        if !replay.memoryTables.isEmpty {
+            incompleteTables = replay.memoryTables.converted(among: try Table.all(on: replay.server.connect()))
+        }
         time = replay.time ?? time
         environment = revealed(replay.environment)
     }

@@ -48,16 +48,6 @@ extension ServerEnvironment {
 }
 
 extension BlockingConnection {
-    private static let missingTableNumber: UInt32 = 1146
-
-    /// Reads from one of the node's tables, which exists only once it has been needed.
-    func textRowsIfPresent(_ sql: String) throws(OperationFailure) -> [[String]] {
-        do throws(OperationFailure) { return try textRows(sql) } catch {
-            guard error.number == Self.missingTableNumber else { throw error }
-            return []
-        }
-    }
-
     func pluginLibraries() throws(OperationFailure) -> [String] {
         Set(
             try textColumn(

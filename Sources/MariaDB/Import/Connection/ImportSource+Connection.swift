@@ -1,6 +1,5 @@
 import AdminAPI
 import BlockingClient
-import COpenSSL
 import ClusterModel
 import Digests
 
@@ -37,7 +36,7 @@ extension ImportSource {
         guard let sealed = AuthenticatedCipher(key: key).seal(Array(password.utf8), context: "") else {
             throw OperationFailure("OpenSSL cannot encrypt the source's password")
         }
-        return String(decoding: base64(sealed), as: UTF8.self)
+        return Digests.base64(sealed)
     }
 
     /// Returns nil if the key is another one.
@@ -45,11 +44,5 @@ extension ImportSource {
         Digests.decodedBase64(sealed).flatMap { AuthenticatedCipher(key: key).open($0, context: "") }.map {
             String(decoding: $0, as: UTF8.self)
         }
-    }
-}
-
-func base64(_ bytes: [UInt8]) -> [UInt8] {
-    [UInt8](unsafeUninitializedCapacity: (bytes.count + 2) / 3 * 4 + 1) {
-        $1 = Int(EVP_EncodeBlock($0.baseAddress, bytes, Int32(bytes.count)))
     }
 }

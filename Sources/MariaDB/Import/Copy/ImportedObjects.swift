@@ -3,8 +3,6 @@ import ClusterModel
 
 /// Tells the objects that an import has created from those that the cluster had before. Clients create none meanwhile.
 enum ImportedObjects {
-    private static let missingTableNumber: UInt32 = 1146
-
     static func key(of account: Account) -> String { "account " + account.quotedName }
     static func key(ofSetting name: String) -> String { "setting " + name }
 
@@ -42,9 +40,6 @@ enum ImportedObjects {
     }
 
     private static func settings(on target: BlockingConnection) throws(OperationFailure) -> [String] {
-        do throws(OperationFailure) { return try target.textColumn("SELECT name FROM ddbnode.settings") } catch {
-            guard error.number == missingTableNumber else { throw error }
-            return []
-        }
+        try target.textRowsIfPresent("SELECT name FROM ddbnode.settings").map { $0[0] }
     }
 }

@@ -103,4 +103,4 @@ struct DefinitionApplier {
 }
 
 /// The server applies the events of a BINLOG statement as a replica would, but logs them under its own ID and GTIDs.
-func binlogStatement(_ events: [UInt8]) -> [UInt8] { Array("BINLOG '".utf8) + base64(events) + [UInt8(ascii: "'")] }
+func binlogStatement(_ events: [UInt8]) -> [UInt8] { Array("BINLOG '\(Digests.base64(events))'".utf8) }

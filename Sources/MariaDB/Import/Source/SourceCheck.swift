@@ -1,8 +1,8 @@
 import AdminAPI
 import BlockingClient
 import ClusterModel
-import Glibc
 import NodeConfig
+import SystemIO
 
 /// Lists everything that would hinder an import, each with its fix. It changes nothing.
 struct SourceCheck {
@@ -231,12 +231,8 @@ struct SourceCheck {
                 "If it stands for one, make the column a VARCHAR without that default.")
         }
         // The master holds the tables and their binlog, and a slave the tables and its journal.
-        var disk = statvfs()
         let neededMiB = tables.reduce(0) { $0 + $1.bytes } >> 19
-        if statvfs(cluster.settings.dataDirectory, &disk) == 0,
-            case let freeMiB = Int(clamping: disk.f_bavail * disk.f_frsize) >> 20,
-            freeMiB < neededMiB
-        {
+        if let freeMiB = FileTree.freeBytes(in: cluster.settings.dataDirectory).map({ $0 >> 20 }), freeMiB < neededMiB {
             add(
                 .obstacle, "disk-space",
                 "The import needs about \(neededMiB) MiB on each node, and the master has \(freeMiB) MiB.",
