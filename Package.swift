@@ -195,11 +195,12 @@ let product: [Target] = [
     module(
         "Sources/MariaDB/Import",
         [
-            "AdminAPI", "BinlogFormat", "BlockingClient", "CSystem", "ClusterModel", "Digests", "ImportMachine", "LocalDatabase", "NodeConfig",
-            "StatementGate", "SystemIO",
+            "AdminAPI", "BinlogFormat", "BlockingClient", "CSystem", "ClusterModel", "Console", "Digests", "ImportMachine", "LocalDatabase",
+            "NodeConfig", "StatementGate", "SystemIO",
         ]),
     pure("Sources/MariaDB/ImportMachine", ["AdminAPI", "ClusterModel"]),
-    module("Sources/MariaDB/BlockingClient", ["CMariaDB", "ClusterModel", "Digests", "LocalDatabase", "TableChecksums"]),
+    module(
+        "Sources/MariaDB/BlockingClient", ["BinlogFormat", "CMariaDB", "ClusterModel", "Digests", "LocalDatabase", "StatementGate", "TableChecksums"]),
     module(
         "Sources/MariaDB/Restore",
         [
@@ -338,7 +339,7 @@ let testTargets: [Target] = [
     tests("Tests/Unit/Control/TableChecksumsTests", ["ClusterModel", "TableChecksums"]),
     tests("Tests/Unit/Control/TelemetryTests", ["ClusterModel", "Consensus", "Telemetry"]),
     tests("Tests/Unit/MariaDB/ImportMachineTests", ["AdminAPI", "ClusterModel", "ImportMachine"]),
-    tests("Tests/Unit/MariaDB/ImportTests", ["AdminAPI", "BlockingClient", "ClusterModel", "Digests", "Import"]),
+    tests("Tests/Unit/MariaDB/ImportTests", ["AdminAPI", "BinlogFormat", "BlockingClient", "ClusterModel", "Digests", "Import"]),
     tests("Tests/Unit/Model/ClusterModelTests", ["ClusterModel"]),
     tests("Tests/Unit/Platform/NodeConfigTests", ["ClusterModel", "NodeConfig"]),
     tests("Tests/Unit/Platform/TLSTests", ["EventLoop", "TLS"]),

@@ -3,7 +3,7 @@
 set -euo pipefail
 source "$(dirname "$0")/lib/common.sh"
 
-default_parts='backup:manual backup:recovery-s3 backup:stores backup:tables migration:manual migration:adopt'
+default_parts='backup:manual backup:recovery-s3 backup:stores backup:tables migration:manual migration:compare migration:adopt'
 
 usage() {
     cat <<TEXT

@@ -112,7 +112,7 @@ private func parseMoment(_ text: String) throws -> Moment {
     return moment
 }
 
-private func parseTableName(_ text: String) throws -> QualifiedName {
+func parseTableName(_ text: String) throws -> QualifiedName {
     guard let match = text.wholeMatch(of: /(`(?:[^`]|``)+`|[^.`]+)\.(`(?:[^`]|``)+`|[^.`]+)/) else {
         throw ValidationError("A table has the form database.table, with backquotes around a name that has a dot, is \"\(text)\".")
     }

@@ -2,10 +2,10 @@ import AdminAPI
 import AdminClient
 import ArgumentParser
 import ClusterModel
-import Glibc
 import Import
 import NodeConfig
 import Provisioning
+import SystemIO
 
 /// The arguments of every `import` subcommand.
 struct ImportOptions: ParsableArguments {
@@ -18,11 +18,16 @@ struct ImportOptions: ParsableArguments {
 
 /// The arguments of the subcommands that name a source. `--password-file` is the source's here, so the node's login has another flag.
 struct SourceOptions: ParsableArguments {
+    private static let trustedCAsBytesMax: Int = 400 << 10
+
     @Argument(help: ClusterOptions.nodeHelp, transform: parseEndpoint) var node: NodeEndpoint?
     @Option(help: ArgumentHelp("The source, as every node reaches it.", valueName: "mysql://user@host:port")) var from: String
 
     @Option(help: ArgumentHelp("A file with the source's password. Without it, the command asks on a terminal.", valueName: "file"))
     var passwordFile: String?
+
+    @Option(help: ArgumentHelp("A PEM file with the CAs that must have signed the source's certificate for its host name.", valueName: "file"))
+    var sourceCa: String?
 
     @Option(help: "The account on the cluster, if the node requires authentication.") var user: String?
     @Option(help: ArgumentHelp("A file with the password of --user.", valueName: "file")) var userPasswordFile: String?
@@ -34,6 +39,14 @@ struct SourceOptions: ParsableArguments {
             throw ValidationError("--from must be mysql://user@host:port, without a password; give that with --password-file.")
         }
         source.password = try password(from: passwordFile, for: "\(source.user) on the source")
+        if let sourceCa {
+            let bytes: [UInt8]? = try? FileIO.readAll(sourceCa, bytesMax: Self.trustedCAsBytesMax)
+            let certificates = String(decoding: bytes ?? [], as: UTF8.self).matches(of: /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/)
+            source.trustedCAs = certificates.map { $0.0 + "\n" }.joined()
+            guard !certificates.isEmpty else {
+                throw ValidationError("--source-ca must be a readable PEM file of at most \(Self.trustedCAsBytesMax >> 10) KiB with certificates.")
+            }
+        }
         let login = try user.map { ($0, try password(from: userPasswordFile, for: $0)) }
         let client = ClusterOptions.client(at: node, login: login, tls: try encryption.makeConsoleTLS())
         try output.run { try body(ImportClient(client, $0), source) }
@@ -43,8 +56,8 @@ struct SourceOptions: ParsableArguments {
 struct ImportCommand: ParsableCommand {
     static let configuration: CommandConfiguration = CommandConfiguration(
         commandName: "import", abstract: "Move a running MariaDB server into an empty cluster, and back.",
-        discussion: "Run check, start and cutover in this order, and finish when the old server is no longer needed.",
-        subcommands: [Check.self, Start.self, Status.self, CutOver.self, Abort.self, Revert.self, Finish.self, Worker.self])
+        discussion: "Run check, start, verify and cutover in this order, and finish when the old server is no longer needed.",
+        subcommands: [Check.self, Start.self, Status.self, Verify.self, Recopy.self, CutOver.self, Abort.self, Revert.self, Finish.self, Worker.self])
 
     struct Check: ParsableCommand {
         static let configuration: CommandConfiguration = CommandConfiguration(
@@ -68,20 +81,46 @@ struct ImportCommand: ParsableCommand {
         func run() throws { try options.run { try $0.status() } }
     }
 
+    private static let acceptHelp: ArgumentHelp = ArgumentHelp(
+        "Allow the difference with this name, or all differences of the object with this name. It can be repeated.", valueName: "name")
+
+    struct Verify: ParsableCommand {
+        static let configuration: CommandConfiguration = CommandConfiguration(
+            abstract: "Compare both sides as the cutover does, while the source serves.", discussion: "The exit code is 1 if they differ.")
+        @Option(help: acceptHelp) var accept: [String] = []
+        @OptionGroup var options: ImportOptions
+        func run() throws { try options.run { try $0.verify(accepting: accept) } }
+    }
+
+    struct Recopy: ParsableCommand {
+        static let configuration: CommandConfiguration = CommandConfiguration(
+            abstract: "Copy one table again, with the tables whose foreign keys refer to it.",
+            discussion: "It also renews every view, routine, trigger, event and account that differs.")
+        @Option(help: ArgumentHelp("The table, or any other object of a database.", valueName: "database.table"), transform: parseTableName)
+        var table: QualifiedName
+        @OptionGroup var options: ImportOptions
+        func run() throws { try options.run { try $0.recopy(table) } }
+    }
+
     struct CutOver: ParsableCommand {
         static let configuration: CommandConfiguration = CommandConfiguration(
             commandName: "cutover", abstract: "Compare both sides, make the source read-only, and open the cluster for writes.",
             discussion: "If a step fails, the source is writable again, and the cluster continues to follow it.")
         @Flag(help: "Make the old server follow the cluster, so that ddbnode import revert can go back to it.") var reverse: Bool = false
+        @Flag(help: "After the comparison, wait up to 15 minutes for you to make the source read-only, as in a managed service's console.")
+        var waitForReadOnly: Bool = false
+        @Option(help: acceptHelp) var accept: [String] = []
         @OptionGroup var options: ImportOptions
-        func run() throws { try options.run { try $0.cutOver(reverse: reverse, isConfirmed: options.yes) } }
+        func run() throws {
+            let chosen: CutoverOptions = CutoverOptions(reverse: reverse, accepted: accept, waitsForReadOnly: waitForReadOnly)
+            try options.run { try $0.cutOver(chosen, isConfirmed: options.yes) }
+        }
     }
 
     struct Abort: ParsableCommand {
         static let configuration: CommandConfiguration = CommandConfiguration(abstract: "Stop before the cutover, and drop what was imported.")
         @OptionGroup var options: ImportOptions
-        // The source still has all that is dropped, so a script needs no confirmation.
-        func run() throws { try options.run { try $0.abort(isConfirmed: options.yes || isatty(STDIN_FILENO) != 1) } }
+        func run() throws { try options.run { try $0.abort(isConfirmed: options.yes) } }
     }
 
     struct Revert: ParsableCommand {

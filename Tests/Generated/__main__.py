@@ -11,14 +11,14 @@ from collections.abc import Callable, Iterator
 
 from ScriptHarness.checks import CheckError
 
-from . import admin, apply, archive, breaks, kills, replay
+from . import admin, apply, archive, breaks, imports, kills, replay
 from .testbed import ServerCrashError
 
 ORACLES: dict[str, Callable[[str, int], str]] = {
-    "apply": apply.run, "replay": replay.run, "admin": admin.run, "breaks": breaks.run, "archive": archive.run}
+    "apply": apply.run, "replay": replay.run, "admin": admin.run, "breaks": breaks.run, "archive": archive.run, "import": imports.run}
 # In release 0.2.0, these seeds find a crash in a merged cascade (apply 7), a slave that an XA transaction stops (apply 2), and an upsert that is
 # replayed onto other rows (replay 32). After changing the generator, check that they still do.
-DEFAULT_SEEDS = {"apply": [7, 2], "replay": [32], "admin": [1], "breaks": [1], "archive": [1]}
+DEFAULT_SEEDS = {"apply": [7, 2], "replay": [32], "admin": [1], "breaks": [1], "archive": [1], "import": [1]}
 
 
 def parse_arguments() -> argparse.Namespace:
@@ -32,6 +32,7 @@ def parse_arguments() -> argparse.Namespace:
     mode.add_argument("--seed", type=int, action="append", help="run this seed instead of the fixed ones; may be repeated")
     mode.add_argument("--minutes", type=float, help="start fresh seeds for this long")
     mode.add_argument("--kills", type=int, help="measure the share of plain transactions that are replayed through this many kills of the master")
+    mode.add_argument("--imports", type=int, nargs=2, metavar=("FIRST", "COUNT"), help="run the oracle import with this many seeds on one cluster")
     parser.add_argument("--keep-going", action="store_true", help="continue after a failure")
     arguments = parser.parse_args()
     if unknown := set(arguments.oracles) - ORACLES.keys():
@@ -71,6 +72,9 @@ def main() -> int:
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
     if arguments.kills:
         return int(not attempt(f"{arguments.kills} kills", f"--kills {arguments.kills}", kills.run, arguments.kills))
+    if arguments.imports:
+        first, count = arguments.imports
+        return int(not attempt(f"{count} imports", f"--imports {first} {count}", lambda binary, _: imports.run_many(binary, range(first, first + count)), 0))
     failed, skipped = [], []
     for name, seed in plan(arguments):
         try:

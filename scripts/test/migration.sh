@@ -10,14 +10,18 @@ usage: scripts/test/migration.sh [part ...]
 
   manual       every command of Docs/Migration.md, under a writer
   manual-least the same, with only the privileges that the check asks for
-refusals     wrong passwords, obstacles, purged binlogs, privileged writers and failed cutovers
+  compare      each kind of difference, with verify, recopy and --accept
+  managed      a source without SUPER, with a heartbeat and a verified certificate
+  revert       definers and the source's replicas in a revert
+  refusals     wrong passwords, obstacles, purged binlogs, privileged writers and failed cutovers
   faults       kills of the source, the master and slaves during the copy and while the cluster follows
   disks        a disk that is too small, or fills during the copy; needs root
-  adopt        an adoption, its undo, and slaves that join
+  adopt        an adoption, its undo, a server that has crashed, and slaves that join
   galera       an import from a Galera node
   mysql        a copy from MySQL 8; needs micromamba
   manual-11.8, adopt-11.8
                a source on MariaDB 11.8, and an adoption that upgrades to it; both need root
+  versioned    a cluster on MariaDB 11.8 that follows system-versioned tables of an older source; needs root
   speed        the time and memory of a copy of 1,000 MB, beside mariadb-dump; speed-200 copies 200 MB
 
 Without a part, it runs all but speed. A part that cannot run here is reported as skipped, and the exit code is then 77. \$DDBNODE names a binary
@@ -25,7 +29,7 @@ to test instead of building one.
 TEXT
 }
 
-all=(manual manual-least refusals faults disks adopt galera mysql manual-11.8 adopt-11.8)
+all=(manual manual-least compare managed revert refusals faults disks adopt galera mysql manual-11.8 adopt-11.8 versioned)
 for part in "$@"; do
     case $part in -h | --help) usage; exit 0 ;; esac
     [[ " ${all[*]} " == *" $part "* || $part =~ ^speed(-[0-9]+)?$ ]] || { printf 'migration.sh: there is no part %s\n\n' "$part" >&2; usage >&2; exit 2; }

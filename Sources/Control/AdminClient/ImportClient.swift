@@ -10,6 +10,8 @@ import Telemetry
 package struct ImportClient {
     /// The time for which a subcommand waits for a master, or for an error to pass.
     private static let patience: Duration = .seconds(120)
+    private static let adviceForDifferences: String =
+        "Copy an object again with ddbnode import recopy, or take a difference knowingly with --accept and its name."
 
     private let client: ClusterClient
     private let terminal: Terminal
@@ -95,11 +97,12 @@ package struct ImportClient {
         let errors = [
             status.problem.map { "Error: \($0.message)." }, status.lastError.map { "The last request failed: \($0)." },
         ].compactMap(\.self)
+        let copying: [String] = status.isCopyIncomplete ? ["Some tables are being copied again."] : []
         let fields = status.fields.sorted(by: <).map {
             ($0, $1 == "true" || $1 == "false" ? .boolean($1 == "true") : JSONValueTree(inferredFrom: $1))
         }
         terminal.result(
-            status.notes.map { "Note: " + $0 } + [summary] + errors,
+            status.notes.map { "Note: " + $0 } + [summary] + copying + errors,
             json: .object(fields + [("notes", .list(status.notes.map { .text($0) }))]))
         return status.problem == nil && (!status.hasSourceWrites || !status.phase.isActive) ? 0 : 1
     }
@@ -110,12 +113,43 @@ package struct ImportClient {
 
     package func status() throws(CommandFailure) -> Int32 { report(try readStatus()) }
 
+    package func verify(accepting accepted: [String]) throws(CommandFailure) -> Int32 {
+        let id: String = "c" + String(UInt64.random(in: 0 ... .max), radix: 16)
+        let status = try request(.verify(id: id, accepted: accepted), plan: "", isConfirmed: true)
+        guard status.comparison == id else { throw CommandFailure("the comparison did not end: \(reason(status))") }
+        let objects: [JSONValueTree] = status.differences.map {
+            .object(Array(zip(["name", "source", "cluster"], $0.row.map { .text($0) })))
+        }
+        let verdict: String =
+            objects.isEmpty
+            ? "The cluster equals the source, apart from what the check has named or --accept allows."
+            : "A cutover would fail. \(Self.adviceForDifferences)"
+        terminal.result(
+            lines(of: status.differences) + [verdict],
+            json: .object([("equal", .boolean(objects.isEmpty)), ("differences", .list(objects))]))
+        return objects.isEmpty ? 0 : 1
+    }
+
+    private func lines(of differences: [ImportDifference]) -> [String] {
+        differences.flatMap { ["\($0.name) differs.", "  Source:  \($0.source)", "  Cluster: \($0.cluster)", ""] }
+    }
+
+    package func recopy(_ table: QualifiedName) throws(CommandFailure) -> Int32 {
+        _ = try send(.recopy(table))
+        let status = try wait { !$0.isBusy && !$0.isCopyIncomplete }
+        guard status.lastError == nil, status.phase.isActive else {
+            throw CommandFailure("\(table.quoted) was not copied: \(reason(status))")
+        }
+        return report(status)
+    }
+
     package func start(_ source: ImportSource) throws(CommandFailure) -> Int32 {
         let findings: [ImportFinding] = try findings(of: .start(source))
         guard !findings.contains(where: { $0.severity == .obstacle }) else { return report(findings) }
         terminal.say(lines(of: findings))
         let status = try wait {
-            !$0.isBusy && ![.copying, .aborting].contains($0.phase) && ($0.phase != .following || $0.lagMs != nil)
+            !$0.isBusy && ![.copying, .aborting].contains($0.phase) && !$0.isCopyIncomplete
+                && ($0.phase != .following || $0.lagMs != nil)
         }
         guard status.phase.isActive else {
             throw CommandFailure("the import failed, and the cluster is as before: \(reason(status))")
@@ -136,7 +170,7 @@ package struct ImportClient {
         return try wait { !$0.isBusy && ![.cuttingOver, .reverting, .aborting].contains($0.phase) }
     }
 
-    package func cutOver(reverse: Bool, isConfirmed: Bool) throws(CommandFailure) -> Int32 {
+    package func cutOver(_ options: CutoverOptions, isConfirmed: Bool) throws(CommandFailure) -> Int32 {
         // Applications read on the slaves as soon as they have moved.
         try client.wait(for: "the slaves to apply the copy", seconds: 60, terminal) {
             let cluster = try? client.overview()
@@ -145,9 +179,13 @@ package struct ImportClient {
             }.first
         }
         let plan = "This compares both sides, makes the source read-only, and opens the cluster for writes."
-        let status = try request(.cutover(reverse: reverse), plan: plan, isConfirmed: isConfirmed)
+        let status = try request(.cutover(options), plan: plan, isConfirmed: isConfirmed)
         guard status.phase == .cutOver else {
-            throw CommandFailure("the cutover failed, and the source is writable: \(reason(status))")
+            terminal.say(lines(of: status.differences))
+            let advice: String = status.differences.isEmpty ? "" : "\n" + Self.adviceForDifferences
+            throw CommandFailure(
+                "the cutover failed, and the source is writable unless you have made it read-only: \(reason(status))\(advice)"
+            )
         }
         terminal.say("The cluster accepts writes now.")
         // A client that ignores read_only usually writes again within this time.

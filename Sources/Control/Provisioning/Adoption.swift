@@ -14,6 +14,9 @@ import Telemetry
 /// `ddbnode adopt`: moves a stopped server's data directory into a node's, and keeps what is needed to move it back in
 /// `<data>/adopted`.
 package struct Adoption {
+    private static let crashAdvice: String =
+        "the server has crashed; start it once with its own program and my.cnf, stop it, and adopt it again"
+
     private let data: String
     private let terminal: Terminal
     /// There is no configuration file yet, so only the environment can set `database.program`.
@@ -66,6 +69,11 @@ package struct Adoption {
                 "the files of \(origin) are upgraded to \(Self.series(installed)), which --undo does not reverse")
             if isatty(STDIN_FILENO) == 1 { try terminal.confirm() }
         }
+        let changes: SettingChanges = SettingChanges(
+            program: serverProgram, optionFile: defaultsFile.map(Installation.absolute))
+        let oldValues: [String: String] = changes.oldValues()
+        try recoverIfCrashed(datadir, options, oldValues, isOtherSeries: upgrades && written != nil)
+        let changed: [String] = changes.lines(from: oldValues, to: options, data: data)
         try move(datadir, options: options, config: configPath)
         let instructions: [String]
         do throws(CommandFailure) {
@@ -80,10 +88,10 @@ package struct Adoption {
         }
         let fields: [(String, JSONValueTree)] = [
             ("config", .text(configPath)), ("data", .text(data)), ("upgraded", .boolean(upgrades)),
-            ("dropped", .list(dropped.map { .text($0) })),
+            ("dropped", .list(dropped.map { .text($0) })), ("settings", .list(changed.map { .text($0) })),
         ]
         terminal.result(
-            dropped + [
+            changed + dropped + [
                 "The files of \(datadir) are now in \(database), and the configuration is in \(configPath).", "",
             ] + instructions
                 + ["", "Until a client writes, this gives them back: ddbnode adopt --undo --data \(data)"],
@@ -153,6 +161,36 @@ package struct Adoption {
         return descriptor >= 0 && lockf(descriptor, F_TEST, 0) != 0
     }
 
+    /// This must precede the move, because the binlog's index can have absolute paths.
+    private func recoverIfCrashed(
+        _ datadir: String, _ options: [String: String], _ old: [String: String], isOtherSeries: Bool
+    )
+        throws(CommandFailure)
+    {
+        let configured: [String] = [old["log_bin_index"], old["log_bin"].map { $0 + ".index" }].compactMap(\.self)
+        let indexes: [String] =
+            (configured + ((try? FileIO.entryNames(in: datadir)) ?? []).filter { $0.hasSuffix(".index") })
+            .map { $0.hasPrefix("/") ? $0 : "\(datadir)/\($0)" }
+        let inPlace: AdoptedFiles = AdoptedFiles(programs, datadir: datadir, options: options, savingIn: "/tmp")
+        guard let (index, base) = inPlace.unclosedBinlog(among: indexes) else { return }
+        guard !isOtherSeries else { throw CommandFailure(Self.crashAdvice) }
+        terminal.progress("recovering from the server's crash")
+        var status = stat()
+        stat(datadir, &status)
+        defer {
+            // The server has created files as this user.
+            let directory: String = base.hasPrefix("/") ? TextFile.parentDirectory(of: base) : datadir
+            let binlogs: [String] = ((try? FileIO.entryNames(in: directory)) ?? []).map { "\(directory)/\($0)" }.filter
+            { $0.hasPrefix(base + ".") }
+            for path in [datadir, index] + binlogs {
+                try? FileTree.changeOwner(of: path, user: status.st_uid, group: status.st_gid)
+            }
+        }
+        do throws(OperationFailure) { try inPlace.recover(index: index, base: base) } catch {
+            throw CommandFailure("\(Self.crashAdvice). The recovery here has failed: \(error)")
+        }
+    }
+
     /// The old server's binlogs and replication state would mislead the node.
     private static func isReplicationFile(_ name: String, among names: [String]) -> Bool {
         guard let log = name.wholeMatch(of: /(.+)\.(\d{6,}(\.idx)?|index|state)/) else {
@@ -191,11 +229,14 @@ package struct Adoption {
             if upgrades { try files(options).upgrade() }
             found = try files(options).prepareForNode()
         } catch {
-            throw CommandFailure(error.description)
+            // The server's own advice would decide the last transactions without their binlog.
+            throw CommandFailure(
+                error.description.contains("tc-heuristic-recover") ? Self.crashAdvice : error.description)
         }
-        return found.rootLogins.map {
-            "The password of \($0) stops working, because the node reserves that account. Give applications that use it an account of their own."
-        }
+        return LocalLogins.warnings(for: found.accounts).map { "\($0.message) \($0.fix)" }
+            + found.rootLogins.map {
+                "The password of \($0) stops working, because the node reserves that account. Give applications that use it an account of their own."
+            }
             + found.orphans.map {
                 "The \($0), an account that the node drops. Create it again with DEFINER=root@localhost."
             }

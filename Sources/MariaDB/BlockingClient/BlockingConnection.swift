@@ -17,16 +17,19 @@ package final class BlockingConnection: @unchecked Sendable {
     private static let transientNumbers: Set<UInt32> = [
         2002, 2003, 2005, 2006, 2013, 2026, 1040, 1053, 1158, 1160, 1205, 1213, 1317, 1412, 1927,
     ]
-    private static let tlsErrorNumber: UInt32 = 2026
+    package static let tlsErrorNumber: UInt32 = 2026
     private static let missingTableNumber: UInt32 = 1146
 
     private let handle: UnsafeMutablePointer<MYSQL>
     /// The server's name in error messages.
     private let name: String
 
-    /// - Parameter timeoutSeconds: the longest silence of the server.
+    /// - Parameters:
+    ///   - timeoutSeconds: the longest silence of the server.
+    ///   - trustedCAs: a PEM file. With it, the server's certificate and its host name are verified.
     package init(
-        _ endpoint: Endpoint, name: String, user: String, password: String, timeoutSeconds: UInt32, usesTLS: Bool
+        _ endpoint: Endpoint, name: String, user: String, password: String, timeoutSeconds: UInt32, usesTLS: Bool,
+        trustedCAs: String? = nil
     ) throws(OperationFailure) {
         guard let handle = mysql_init(nil) else { throw OperationFailure("there is no memory for a connection") }
         self.handle = handle
@@ -38,7 +41,8 @@ package final class BlockingConnection: @unchecked Sendable {
         // A server could otherwise request any file that the node can read.
         ddb_option_uint(handle, MYSQL_OPT_LOCAL_INFILE, 0)
         ddb_option_string(handle, MYSQL_SET_CHARSET_NAME, "utf8mb4")
-        ddb_option_flag(handle, MYSQL_OPT_SSL_VERIFY_SERVER_CERT, 0)
+        ddb_option_flag(handle, MYSQL_OPT_SSL_VERIFY_SERVER_CERT, trustedCAs == nil ? 0 : 1)
+        if let trustedCAs { ddb_option_string(handle, MYSQL_OPT_SSL_CA, trustedCAs) }
         ddb_option_flag(handle, MYSQL_OPT_SSL_ENFORCE, usesTLS ? 1 : 0)
         let connected: UnsafeMutablePointer<MYSQL>?
         switch endpoint {
@@ -76,6 +80,8 @@ package final class BlockingConnection: @unchecked Sendable {
     package var isMariaDB: Bool { version.contains("MariaDB") }
     /// For example, 101119 for 10.11.19.
     package var versionNumber: Int { Int(mysql_get_server_version(handle)) }
+    /// MariaDB 11.5 has moved the end of a current row's period from 2038 to 2106.
+    package var hasLateEndOfTime: Bool { isMariaDB && versionNumber >= 110_500 }
     package var isEncrypted: Bool { mysql_get_ssl_cipher(handle) != nil }
 
     private var lastError: OperationFailure {
@@ -132,6 +138,8 @@ package final class BlockingConnection: @unchecked Sendable {
             }
         }
         if mysql_errno(handle) != 0 { throw lastError }
+        // The status of a compound statement follows its rows.
+        while mysql_more_results(handle) != 0 { guard mysql_next_result(handle) <= 0 else { throw lastError } }
     }
 
     /// Returns the values as the server sent them. Nil stands for NULL.

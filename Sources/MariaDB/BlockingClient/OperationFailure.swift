@@ -20,6 +20,14 @@ package struct OperationFailure: Error, CustomStringConvertible {
         return error
     }
 
+    /// Says what has failed, and keeps the number and whether the failure is transient.
+    package func explaining(_ step: String) -> OperationFailure {
+        var error: OperationFailure = OperationFailure("\(step): \(description)")
+        error.number = number
+        error.isTransient = isTransient
+        return error
+    }
+
     /// Reports an error of another type by its description.
     package static func catching<Value, Failure>(_ body: () throws(Failure) -> Value) throws(OperationFailure) -> Value
     {

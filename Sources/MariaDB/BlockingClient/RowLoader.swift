@@ -12,26 +12,30 @@ package final class RowLoader: Sendable {
     private let failure: Mutex<OperationFailure?> = Mutex(nil)
     private let connectionCount: Int
     private let packetBytesMax: Int
-    /// The end of a current row's period, which MariaDB 11.5 has moved.
+    /// The end of a current row's period.
     private let endOfTime: String
 
     package init(_ connections: [BlockingConnection]) throws(OperationFailure) {
         connectionCount = connections.count
         for connection in connections { try connection.run("SET SESSION system_versioning_insert_history=1") }
         packetBytesMax = Int(try connections[0].textValue("SELECT @@max_allowed_packet")) ?? 0
-        endOfTime =
-            connections[0].versionNumber >= 110_500 ? "2106-02-07 06:28:15.999999" : "2038-01-19 03:14:07.999999"
+        endOfTime = connections[0].hasLateEndOfTime ? "2106-02-07 06:28:15.999999" : "2038-01-19 03:14:07.999999"
         idle = Mutex(connections)
         for _ in connections { idleCount.signal() }
     }
 
     /// - Parameter progress: receives the number of rows that have been read so far.
     package func copy(
-        _ table: Table, from source: BlockingConnection, into name: String, where condition: String = "TRUE",
+        _ table: Table, from source: BlockingConnection, into name: String,
         progress: (Int) throws(OperationFailure) -> Void
     )
         throws(OperationFailure)
     {
+        if !table.period.isEmpty {
+            try withIdleConnection { target throws(OperationFailure) in
+                try Self.copyEmptyPeriods(of: table, from: source, into: name, on: target)
+            }
+        }
         let columns = table.columns + table.period
         var expressions = columns.map(\.expression)
         if let end = table.period.last?.expression {
@@ -42,7 +46,8 @@ package final class RowLoader: Sendable {
         let literals = columns.map(\.literal)
         let query =
             "SELECT \(expressions.joined(separator: ",")) FROM \(table.quotedName)"
-            + (table.period.isEmpty ? "" : " FOR SYSTEM_TIME ALL") + " WHERE \(condition)"
+            + (table.period.isEmpty
+                ? "" : " FOR SYSTEM_TIME ALL WHERE " + table.period.map(\.expression).joined(separator: " <> "))
         var statement = head
         var rowCount = 0
         try source.forEachRow(query) { values throws(OperationFailure) in
@@ -56,6 +61,40 @@ package final class RowLoader: Sendable {
             try progress(rowCount)
         }
         if statement.count > head.count { try submit(statement, of: table) }
+    }
+
+    private func withIdleConnection(_ body: (BlockingConnection) throws(OperationFailure) -> Void)
+        throws(OperationFailure)
+    {
+        idleCount.wait()
+        let connection: BlockingConnection = idle.withLock { $0.removeLast() }
+        defer {
+            idle.withLock { $0.append(connection) }
+            idleCount.signal()
+        }
+        try body(connection)
+    }
+
+    /// A statement that writes one key twice leaves a history row whose period is empty. The server refuses to insert
+    /// such a row, so it is inserted and deleted at its own instant. The copy must have no current rows yet.
+    private static func copyEmptyPeriods(
+        of table: Table, from source: BlockingConnection, into name: String, on target: BlockingConnection
+    )
+        throws(OperationFailure)
+    {
+        guard table.period.count == 2, case let (start, end) = (table.period[0].expression, table.period[1].expression)
+        else { return }
+        let values: String = (["UNIX_TIMESTAMP(\(start))"] + table.columns.map(\.expression)).joined(separator: ",")
+        let names: String = table.columns.map { Quoting.identifier($0.name) }.joined(separator: ",")
+        defer { try? target.run("SET timestamp = DEFAULT") }
+        try source.forEachRow("SELECT \(values) FROM \(table.quotedName) FOR SYSTEM_TIME ALL WHERE \(start) = \(end)") {
+            row throws(OperationFailure) in
+            var insert: [UInt8] = Array("INSERT INTO \(name) (\(names)) VALUES ".utf8)
+            append(Array(row.dropFirst()), table.columns.map(\.literal), to: &insert)
+            try target.run("SET timestamp = \(row[0].map { String(decoding: $0, as: UTF8.self) } ?? "NULL")")
+            try target.run(bytes: insert)
+            try target.run("DELETE FROM \(name)")
+        }
     }
 
     package static func append(

@@ -51,11 +51,21 @@ package struct Table: Equatable, Sendable {
     /// - Parameter copy: the quoted name of a table with the same columns, to read instead of this one.
     package func checksumSQL(ofCopy copy: String? = nil) -> String {
         let values: [ColumnSchema] = (columns + zonedColumns).map { ColumnSchema(name: $0.name, type: $0.type) }
-        // The definitions are not compared, so the same number may stand for another member.
+        // MySQL does not print every member, so the same number may stand for another one.
         let members: [ColumnSchema] = columns.filter { ["enum", "set"].contains($0.type) }.map {
             ColumnSchema(name: $0.name, type: "varchar")
         }
         return ChecksumSQL.selectChecksum(of: values + members, from: copy ?? quotedName)
+    }
+
+    /// The results of `checksumSQL` for the history rows of a system-versioned table, and for the times at which its
+    /// current rows began.
+    package var historyChecksumSQL: String? {
+        guard let end = period.last?.expression else { return nil }
+        let values: [ColumnSchema] = (columns + period).map { ColumnSchema(name: $0.name, type: $0.type) }
+        let history: String = "\(quotedName) FOR SYSTEM_TIME ALL WHERE \(end) < '2038-01-19 03:14:07'"
+        return ChecksumSQL.selectChecksum(of: values, from: history) + " UNION ALL "
+            + ChecksumSQL.selectChecksum(of: values.dropLast(), from: quotedName)
     }
 
     /// The databases that belong to a server or to a node, and are not imported.

@@ -1,80 +1,40 @@
+import ClusterModel
+
 /// The result of SHOW CREATE TABLE, divided into its columns, keys and constraints.
 ///
 /// The server prints that text in utf8mb3, and so turns other characters of ENUM members and of literal defaults into `?`.
-/// `restoreExactValues` asks the server for their bytes.
-package struct TableDefinition: Equatable {
-    /// A name, a string, a word or one other byte, together with the blanks before it.
-    private struct Token: Equatable {
-        var blanks: [UInt8]
-        var bytes: [UInt8]
-        /// The number of parentheses around it, not counting those of the whole list.
-        let depth: Int
-
-        var word: String { String(decoding: bytes, as: UTF8.self).lowercased() }
-        var isString: Bool { bytes.first == UInt8(ascii: "'") }
-        var isName: Bool { bytes.first == UInt8(ascii: "`") }
-        var mayBeInexact: Bool { isString && bytes.contains { $0 == UInt8(ascii: "?") || $0 >= 0x80 } }
-    }
-
+/// It prints only six digits of a FLOAT. `restoreExactValues` asks the server for these values.
+package struct TableDefinition: Equatable, Sendable {
     private static let wordsAfterDefault: Set<String> = [
-        "on", "auto_increment", "comment", "check", "invisible", "without", "ref_system_id",
+        "on", "auto_increment", "comment", "check", "invisible", "without", "ref_system_id", "/",
     ]
     /// The default of any other type is printed as an expression, which is exact.
     private static let typesWithLiteralDefault: Set<String> = ["char", "varchar", "binary", "varbinary", "enum", "set"]
-    private static let probe: String = "ddbnode.definition_probe"
 
-    private var items: [[Token]] = []
-    /// The table's options and partitions.
-    private var tail: [UInt8] = []
+    /// The depth of their tokens does not count the parentheses of the whole list.
+    package var items: [[DDLToken]] = []
+    package var options: [DDLToken] = []
+    package var partitions: [DDLToken] = []
 
-    /// The session must quote names with backquotes.
     package init(_ text: DDLText) {
-        let bytes: [UInt8] = text.bytes
-        var depth: Int = -1
-        var index: Int = 0
-        while let start = bytes[index...].firstIndex(where: { $0 != 0x20 && $0 != 0x0A }) {
-            let end: Int = Self.endOfToken(at: start, in: bytes)
-            if bytes[start] == UInt8(ascii: ")") { depth -= 1 }
-            if depth < 0, !items.isEmpty {
-                tail = Array(bytes[end...])
-                return
-            }
-            if bytes[start] == UInt8(ascii: depth < 0 ? "(" : ","), depth <= 0 {
-                items.append([])
-            } else if depth >= 0 {
-                items[items.count - 1].append(
-                    Token(blanks: Array(bytes[index..<start]), bytes: Array(bytes[start..<end]), depth: depth))
-            }
-            if bytes[start] == UInt8(ascii: "(") { depth += 1 }
-            index = end
-        }
+        let tokens: [DDLToken] = DDLToken.split(text.bytes, depth: -1)
+        let start: Int = tokens.firstIndex { $0.depth == 0 } ?? tokens.count
+        let end: Int = tokens[start...].firstIndex { $0.depth < 0 } ?? tokens.count
+        items = tokens[start..<end].split { $0.depth == 0 && $0.word == "," }.map(Array.init)
+        options = DDLToken.split(tokens.dropFirst(end + 1).bytes)
+        // MySQL puts the partitions into a comment.
+        guard let first = (options.range(of: "/ * ! _ partition by") ?? options.range(of: "partition by"))?.lowerBound
+        else { return }
+        partitions = Array(options[first...])
+        options.removeSubrange(first...)
     }
 
-    private static func endOfToken(at start: Int, in bytes: [UInt8]) -> Int {
-        func isWordByte(_ byte: UInt8) -> Bool {
-            byte == 0x5F || (0x30...0x39).contains(byte) || (0x61...0x7A).contains(byte | 0x20)
-        }
-        let quote: UInt8 = bytes[start]
-        guard quote == UInt8(ascii: "'") || quote == UInt8(ascii: "`") else {
-            return isWordByte(quote) ? bytes[start...].firstIndex { !isWordByte($0) } ?? bytes.count : start + 1
-        }
-        var index: Int = start + 1
-        while index < bytes.count {
-            let isDoubled: Bool = bytes[index] == quote && bytes[(index + 1)...].first == quote
-            if bytes[index] == quote, !isDoubled { return index + 1 }
-            index += isDoubled || bytes[index] == UInt8(ascii: "\\") && quote == UInt8(ascii: "'") ? 2 : 1
-        }
-        return bytes.count
+    package func statement(named name: String, isTemporary: Bool = false) -> [UInt8] {
+        let head: [UInt8] = Array("CREATE \(isTemporary ? "TEMPORARY " : "")TABLE \(name) (".utf8)
+        return head + items.map(\.bytes).joined(separator: ",".utf8) + "\n)".utf8 + (options + partitions).bytes
     }
 
-    package func statement(named name: String) -> [UInt8] {
-        let list: [[UInt8]] = items.map { $0.flatMap { $0.blanks + $0.bytes } }
-        return Array("CREATE TABLE \(name) (".utf8) + list.joined(separator: ",".utf8) + "\n)".utf8 + tail
-    }
-
-    package mutating func removeForeignKeys() {
-        items.removeAll { $0.count > 2 && $0[0].word == "constraint" && $0[2].word == "foreign" }
-    }
+    package mutating func removeForeignKeys() { items.removeAll { $0.has("constraint _ foreign key") } }
 
     package mutating func removeDefaultsFromSequences() {
         for (index, item) in items.enumerated() {
@@ -85,52 +45,46 @@ package struct TableDefinition: Equatable {
         }
     }
 
-    private static func defaultClause(of item: [Token]) -> Range<Int>? {
+    package static func defaultClause(of item: [DDLToken]) -> Range<Int>? {
         guard item.first?.isName == true, let start = item.firstIndex(where: { $0.depth == 0 && $0.word == "default" })
         else { return nil }
         return
             start..<(item[start...].firstIndex { $0.depth == 0 && wordsAfterDefault.contains($0.word) } ?? item.count)
     }
 
-    /// The server prints only six digits of a FLOAT. It does not reveal the others for a NOT NULL column of an empty table.
-    private mutating func restoreFloatDefaults(of table: Table, on server: BlockingConnection) throws(OperationFailure)
-    {
-        for (index, item) in items.enumerated() where item.count > 2 && item[1].word == "float" {
-            guard let clause = Self.defaultClause(of: item), case let value = clause.dropFirst(),
-                Double(item[value].map(\.word).joined()) != nil
-            else { continue }
-            let column: String = String(decoding: item[0].bytes, as: UTF8.self)
-            let exact: String = try server.textValue(
-                "SELECT CAST(DEFAULT(t.\(column)) AS DOUBLE) FROM (SELECT 1) one LEFT JOIN \(table.quotedName) t ON TRUE LIMIT 1"
-            )
-            guard !exact.isEmpty else { continue }
-            items[index].replaceSubrange(value, with: [Token(blanks: [0x20], bytes: Array(exact.utf8), depth: 0)])
+    /// This only reads, so it needs no privilege but SELECT. MySQL does not reveal the members of an ENUM or a SET.
+    ///
+    /// - Parameter table: the quoted name of the table on that server.
+    package mutating func restoreExactValues(of table: String, on server: BlockingConnection) throws(OperationFailure) {
+        func mayBeInexact(_ token: DDLToken) -> Bool {
+            token.isString && token.bytes.contains { $0 == UInt8(ascii: "?") || $0 >= 0x80 }
         }
-    }
-
-    /// - Parameter server: the table's server, on which this creates temporary tables.
-    package mutating func restoreExactValues(of table: Table, on server: BlockingConnection) throws(OperationFailure) {
-        try restoreFloatDefaults(of: table, on: server)
-        for (index, item) in items.enumerated()
-        where item.count > 2 && item[0].isName && Self.typesWithLiteralDefault.contains(item[1].word)
-            && item.contains(where: \.mayBeInexact)
-        {
-            let column: String = String(decoding: item[0].bytes, as: UTF8.self)
-            try server.run(
-                "CREATE OR REPLACE TEMPORARY TABLE \(Self.probe) ENGINE=InnoDB SELECT \(column) FROM \(table.quotedName) LIMIT 0"
-            )
-            func literal(inserting value: String) throws(OperationFailure) -> [UInt8] {
-                try server.run("DELETE FROM \(Self.probe)", "INSERT INTO \(Self.probe) VALUES (\(value))")
-                return Array("x'\(try server.textValue("SELECT HEX(CONCAT(\(column))) FROM \(Self.probe)"))'".utf8)
-            }
+        for (index, item) in items.enumerated() where item.count > 2 && item[0].isName {
+            let column: String = Quoting.identifier(item[0].content)
+            let type: String = item[1].word
             let members: [Int] = item.indices.dropFirst(3).prefix { item[$0].depth > 0 }.filter { item[$0].isString }
-            for (number, member) in members.enumerated() where item[member].mayBeInexact {
-                items[index][member].bytes = try literal(
-                    inserting: item[1].word == "set" ? "1 << \(number)" : "\(number + 1)")
+            for (number, member) in members.enumerated() where mayBeInexact(item[member]) && server.isMariaDB {
+                let value: String = type == "set" ? "1 << \(number)" : "\(number + 1)"
+                let hex: String = try server.textValue(
+                    "BEGIN NOT ATOMIC DECLARE v TYPE OF \(table).\(column) DEFAULT \(value); SELECT HEX(CONCAT(v)); END"
+                )
+                items[index][member].bytes = Array("x'\(hex)'".utf8)
             }
-            guard let clause = Self.defaultClause(of: item), clause.count > 1, item[clause.lowerBound + 1].mayBeInexact
-            else { continue }
-            items[index][clause.lowerBound + 1].bytes = try literal(inserting: "DEFAULT")
+            guard let value = Self.defaultClause(of: item)?.dropFirst(), let first = item[value].first else { continue }
+            // A derived table keeps the default, and has it even without a row.
+            let source: String = "FROM (SELECT 1) one LEFT JOIN (SELECT \(column) c FROM \(table) LIMIT 0) t ON TRUE"
+            let isLiteral: Bool = value.count == 1 && (first.isString || first.word.hasPrefix("0x"))
+            let exact: String
+            if type == "float", Double(item[value].map(\.content).joined()) != nil {
+                exact = try server.textValue("SELECT DEFAULT(c) + 0e0 \(source)")
+            } else if isLiteral, Self.typesWithLiteralDefault.contains(type),
+                mayBeInexact(first) || !first.isString || type.hasSuffix("binary")
+            {
+                exact = "x'\(try server.textValue("SELECT HEX(CONCAT(DEFAULT(c))) \(source)"))'"
+            } else {
+                continue
+            }
+            items[index].replaceSubrange(value, with: [DDLToken(blanks: [0x20], bytes: Array(exact.utf8), depth: 0)])
         }
     }
 }

@@ -3,6 +3,7 @@ import BlockingClient
 import ClusterModel
 import ImportMachine
 import LocalDatabase
+import Synchronization
 import SystemIO
 
 /// Performs the steps that the `ImportMachine` chooses, until the process ends.
@@ -51,6 +52,10 @@ final class ImportDriver {
         case .perform(let request): try perform(request, record)
         case .idle: SystemThread.pause(milliseconds: Self.idleMs)
         case .copy: try copy(record)
+        case .completeCopy:
+            let follower: BinlogFollower? = try followerIfFollowing(record)
+            try Recopy(cluster: cluster, record: record, progress: progress, follower: follower).advance()
+            progress.send { $0.lagMeasured(follower?.lagMs) }
         case .follow:
             let follower: BinlogFollower = try currentFollower(record)
             try follower.follow(for: .milliseconds(100))
@@ -100,10 +105,14 @@ final class ImportDriver {
         return current
     }
 
+    private func followerIfFollowing(_ record: ImportRecord) throws(OperationFailure) -> BinlogFollower? {
+        record.phase == .following ? try currentFollower(record) : nil
+    }
+
     private func copy(_ record: ImportRecord) throws(OperationFailure) {
         do throws(OperationFailure) {
             try ImportedObjects.drop(record)
-            try InitialCopy(cluster, record, progress).run()
+            try InitialCopy(cluster: cluster, record: record, progress: progress).run()
         } catch {
             switch progress.send({ $0.copyFailed(error.problem) }) {
             case .repeatCopy(let reason): throw .transient(reason)
@@ -130,7 +139,7 @@ final class ImportDriver {
             if record[.sourceWrites].isEmpty,
                 new.contains(where: { !logsCluster || !own.contains($0.split(separator: "-").prefix(2)) })
             {
-                try record.commit([.sourceWrites: "true"])
+                try examineNewTransactions(of: source, record)
             }
             if isReverse, let problem = try ReverseReplication.problem(of: source) {
                 try ReverseReplication.redirect(source, to: cluster)
@@ -146,16 +155,41 @@ final class ImportDriver {
                 + "mariadb-binlog after \(record[.position]), then run ddbnode import finish")
     }
 
+    /// A managed service continues to write to its own tables. Whatever cannot be read counts as a client's write.
+    private func examineNewTransactions(of source: BlockingConnection, _ record: ImportRecord) throws(OperationFailure)
+    {
+        if record[.reverse].isEmpty, let start = SourcePosition(record[.position]) {
+            let state: String = try Cutover.binlogState(of: source)
+            let end: SourcePosition = try SourcePosition(endOf: source)
+            do throws(OperationFailure) {
+                if try !SourceBinlog.changes(on: record.source(cluster), source, from: start, to: end).hasAny {
+                    return try record.commit([.sourceState: state, .position: "\(end)"])
+                }
+            } catch {
+                if error.isTransient { throw error }
+            }
+        }
+        try record.commit([.sourceWrites: "true"])
+    }
+
     // MARK: Requests
 
     private func perform(_ request: ImportRequest, _ record: ImportRecord) throws(OperationFailure) {
-        if !record[.error].isEmpty { try record.commit([.error: ""]) }
+        if !record[.error].isEmpty || !record[.differences].isEmpty {
+            try record.commit([.error: "", .differences: ""])
+        }
         switch request {
         case .start(let source): try start(source, record)
-        case .cutover(let reverse):
-            let follower: BinlogFollower? = record.phase == .following ? try currentFollower(record) : nil
-            try Cutover(cluster: cluster, record: record, progress: progress, follower: follower).run(reverse: reverse)
-            self.follower = nil
+        case .verify(let id, let accepted):
+            let comparison: Comparison = try Comparison(
+                cluster, record, progress, followerIfFollowing(record), accepted: accepted)
+            try comparison.run(isFinal: true)
+            try comparison.store(as: id)
+        case .recopy(let name): try markStale(name, record)
+        case .cutover(let options):
+            try Cutover(cluster: cluster, record: record, progress: progress, follower: followerIfFollowing(record))
+                .run(options)
+            follower = nil
         case .abort: try beginAbort(record)
         case .revert: try revert(record)
         case .finish: try finish(record)
@@ -167,11 +201,31 @@ final class ImportDriver {
     private func start(_ server: ImportSource, _ record: ImportRecord) throws(OperationFailure) {
         let credentials: [ImportRecord.Key: String] = [
             .address: "\(server.address)", .user: server.user, .password: try server.sealedPassword(key: cluster.key),
+            // Renewing the password must not end the verification.
+            .trustedCAs: server.trustedCAs.isEmpty && record.phase.isActive ? record[.trustedCAs] : server.trustedCAs,
         ]
         follower = nil
         guard !record.phase.isActive else { return try record.commit(credentials) }
+        let named: String = ImportRecord.encode(progress.named.withLock(\.self))
         let existing = ImportRecord.encode(try ImportedObjects.existing(on: record.connection))
-        try record.begin(credentials.merging([.phase: ImportPhase.copying.rawValue, .existing: existing]) { $1 })
+        try record.begin(
+            credentials.merging([.phase: ImportPhase.copying.rawValue, .existing: existing, .named: named]) { $1 })
+    }
+
+    private func markStale(_ name: QualifiedName, _ record: ImportRecord) throws(OperationFailure) {
+        follower = nil
+        let source: BlockingConnection = try record.source(cluster).connect()
+        let keepsCase: Bool = try source.textValue("SELECT @@lower_case_table_names") == "0"
+        let stored: QualifiedName =
+            keepsCase ? name : QualifiedName(database: name.database.lowercased(), table: name.table.lowercased())
+        guard
+            try (Definition.list(on: source) + Definition.list(on: record.connection)).contains(where: {
+                $0.qualifiedName == stored
+            })
+        else {
+            throw OperationFailure("neither side has an imported object \(name.quoted)")
+        }
+        try StaleObjects(cluster, record).add([stored])
     }
 
     /// A source that still follows the cluster would drop its own databases too.
@@ -199,11 +253,15 @@ final class ImportDriver {
         try setScheduler(scheduler.isEmpty ? "" : "OFF", record)
         progress.describe("waiting for the source to catch up")
         try ReverseReplication.drain(source, from: record.connection)
+        var notes: [String] = try ReverseReplication.shareDefiners(with: source, from: record.connection)
+        if !notes.isEmpty { try ReverseReplication.drain(source, from: record.connection) }
+        if let replicas = ReverseReplication.effectOnReplicas(of: source, try source.variables()) {
+            notes.append("Since the cutover, \(replicas.effect). \(replicas.fix)")
+        }
         // The source may have been read-only before the cutover too.
         let restore = record.list(.restore) + ["SET GLOBAL read_only=OFF"]
-        var notes = [
-            "Remove the options from the source's my.cnf that you added after the cutover, above all read_only."
-        ]
+        notes.append(
+            "Remove the options from the source's my.cnf that you added after the cutover, above all read_only.")
         do throws(OperationFailure) { try Cutover.copyEventStatuses(from: record.connection, to: source) } catch {
             notes.append(
                 "The source's events may differ from the cluster's in their statuses (\(error)); check them with SHOW EVENTS."

@@ -6,6 +6,8 @@ import Synchronization
 /// The `ImportMachine` that the worker's threads share.
 final class ImportProgress: Sendable {
     private let machine: Mutex<ImportMachine> = Mutex(ImportMachine())
+    /// The names of the differences that the check of a queued start has reported.
+    let named: Mutex<[String]> = Mutex([])
     private let changed: @Sendable (ImportPhase, _ problem: String?) -> Void
 
     /// - Parameter changed: is called in order whenever the phase or the problem changes.

@@ -10,10 +10,18 @@ final class ImportRecord {
         /// The source's position up to which the cluster has its transactions, and the creation time of that binlog
         /// file.
         case position, fileCreated = "file_created"
-        /// The position of a statement that may have run, and a fingerprint of its tables before it.
+        /// The CAs by which the source's certificate is verified.
+        case trustedCAs = "trusted_cas"
+        /// The position and the header of the last DDL statement, which may have run.
         case pendingStatement = "pending_statement"
         /// The databases, accounts and settings that the cluster had before the import, and that an abort keeps.
         case existing
+        /// The state of `StaleObjects`.
+        case needsCopy = "needs_copy", staleTables = "stale_tables", readPositions = "read_positions"
+        /// The names of the differences that the check has reported.
+        case named
+        /// The ID of the last complete comparison, and its result.
+        case comparison, differences
         case notes, error
         /// The statements that undo the cutover's changes to the source.
         case restore
@@ -54,11 +62,15 @@ final class ImportRecord {
         state.isReverse = !self[.reverse].isEmpty
         state.hasSourceWrites = !self[.sourceWrites].isEmpty
         state.mustRestoreSource = !self[.restore].isEmpty
+        state.isCopyIncomplete = !self[.needsCopy].isEmpty || !self[.readPositions].isEmpty
+        state.comparison = self[.comparison].isEmpty ? nil : self[.comparison]
+        state.differences = rows(.differences).compactMap(ImportDifference.init)
         state.notes = list(.notes)
         return state
     }
 
-    func list(_ key: Key) -> [String] { CommandMessage.decode(self[key])?.first ?? [] }
+    func rows(_ key: Key) -> [[String]] { CommandMessage.decode(self[key]) ?? [] }
+    func list(_ key: Key) -> [String] { rows(key).first ?? [] }
     static func encode(_ list: [String]) -> String { CommandMessage.encode([list]) }
 
     func notes(adding new: [String]) -> String {
@@ -76,7 +88,9 @@ final class ImportRecord {
                 "the source's password was stored under another cluster secret; run ddbnode import start again to renew it"
             )
         }
-        return ImportSource(address: address, user: self[.user], password: password)
+        var source: ImportSource = ImportSource(address: address, user: self[.user], password: password)
+        source.trustedCAs = self[.trustedCAs]
+        return source
     }
 
     /// Replaces the record of any earlier import.

@@ -3,6 +3,7 @@ import BlockingClient
 import Dispatch
 import Glibc
 import ImportMachine
+import Synchronization
 import SystemIO
 
 /// The process that a master runs for an import. It ends when the master closes its standard input.
@@ -49,11 +50,13 @@ package struct ImportWorker: Sendable {
             switch progress.send({ $0.requestArrived(request) }) {
             case .report: return .report(progress.current.report)
             case .refuse(let reason): return .refused(reason)
-            case .check(let source): return .findings(try check(source).findings)
+            case .check(let source): return .findings(try check(source).all)
             case .checkAndStart(let source):
-                let result: SourceCheck = try check(source)
-                if !result.hasObstacle { try start(source) }
-                return .findings(result.findings)
+                let findings: Findings = try check(source)
+                guard !findings.hasObstacle else { return .findings(findings.all) }
+                progress.named.withLock { [names = findings.named] in $0 = names }
+                try start(source)
+                return .findings(findings.all)
             case .renewCredentials(let source):
                 _ = try source.connect()
                 try start(source)
@@ -69,8 +72,8 @@ package struct ImportWorker: Sendable {
         if let refusal = progress.send({ $0.sourceAccepted(source) }) { throw OperationFailure(refusal) }
     }
 
-    private func check(_ source: ImportSource) throws(OperationFailure) -> SourceCheck {
-        do throws(OperationFailure) { return try SourceCheck(source, cluster) } catch {
+    private func check(_ source: ImportSource) throws(OperationFailure) -> Findings {
+        do throws(OperationFailure) { return try SourceCheck(source, cluster).findings } catch {
             throw OperationFailure(error.description + (Self.loginAdvice[error.number].map { "; " + $0 } ?? ""))
         }
     }

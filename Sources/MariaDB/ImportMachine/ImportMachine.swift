@@ -23,6 +23,10 @@ package struct ImportMachine: Sendable {
         package var hasSourceWrites: Bool = false
         /// Whether changes to the source remain to be undone.
         package var mustRestoreSource: Bool = false
+        /// Whether some objects must be copied again, or may have to.
+        package var isCopyIncomplete: Bool = false
+        package var comparison: String?
+        package var differences: [ImportDifference] = []
         package var notes: [String] = []
 
         package init(phase: ImportPhase) { self.phase = phase }
@@ -36,6 +40,8 @@ package struct ImportMachine: Sendable {
         case perform(ImportRequest)
         case idle
         case copy
+        /// Follow, and copy the objects again that DDL or an operator has made stale.
+        case completeCopy
         case follow
         /// A cutover was interrupted, so the source must become writable again.
         case undoCutover
@@ -110,6 +116,10 @@ package struct ImportMachine: Sendable {
         report.isReverse = record.phase == .cutOver && record.isReverse
         report.hasSourceWrites = record.hasSourceWrites
         report.notes = record.notes
+        guard record.phase == .following || record.phase == .copied else { return report }
+        report.isCopyIncomplete = record.isCopyIncomplete
+        report.comparison = record.comparison
+        report.differences = record.differences
         return report
     }
 
@@ -125,7 +135,7 @@ package struct ImportMachine: Sendable {
         case .status: return .report
         case .check(let source): return .check(source)
         case .start(let source): return admitStart(source, record)
-        case .cutover: allowed = [.following, .copied]
+        case .verify, .recopy, .cutover: allowed = [.following, .copied]
         case .abort: allowed = [.copying, .following, .copied, .cuttingOver, .aborting, .reverted]
         case .revert: allowed = [.cutOver]
         case .finish(let force): allowed = [.cutOver] + (force ? [.following, .copied, .cuttingOver, .reverted] : [])
@@ -138,7 +148,7 @@ package struct ImportMachine: Sendable {
         if request == .revert, !record.isReverse {
             return .refuse(impossible + "the cutover was made without --reverse")
         }
-        if request.action == .cutover, let problem {
+        if request.action == .cutover || request.action == .verify, let problem {
             return .refuse("the import does not follow the source now: \(problem)")
         }
         return queue(request).map(Admission.refuse) ?? .report
@@ -175,15 +185,17 @@ package struct ImportMachine: Sendable {
         guard let record, isRecordCurrent else { return .loadRecord }
         switch requestState {
         case .failed(_, let reason): return .recordFailure(reason)
-        // The source is restored before another cutover begins.
-        case .pending(let request) where record.phase != .cuttingOver || request.action != .cutover:
+        // The source is restored before anything is compared or copied again.
+        case .pending(let request)
+        where record.phase != .cuttingOver || ![.verify, .recopy, .cutover].contains(request.action):
             return .perform(request)
         case .pending, .none: break
         }
         switch record.phase {
-        case .none, .aborted, .finished, .copied: return .idle
+        case .none, .aborted, .finished: return .idle
         case .copying: return .copy
-        case .following: return .follow
+        case .following: return record.isCopyIncomplete ? .completeCopy : .follow
+        case .copied: return record.isCopyIncomplete ? .completeCopy : .idle
         case .cuttingOver: return .undoCutover
         case .cutOver: return .watchSource
         case .reverting: return .undoRevert
@@ -197,7 +209,10 @@ package struct ImportMachine: Sendable {
         record = new
         isRecordCurrent = true
         if new.phase != .following { progress.lagMs = nil }
-        guard new.phase != .copying else { return }
+        if new.phase != .copying { forgetCopyProgress() }
+    }
+
+    private mutating func forgetCopyProgress() {
         progress.copiedBytes = nil
         progress.totalBytes = nil
         progress.secondsLeft = nil
@@ -214,11 +229,14 @@ package struct ImportMachine: Sendable {
             if request.action == .start { failedCopyCount = 0 }
             // An abort that arrived meanwhile remains to be done, unless the cutover has made it impossible.
             if requestedAction == request.action || phase == .cutOver { requestState = .none }
-        case .idle, .copy, .follow, .undoCutover, .watchSource, .undoRevert, .restoreSource, .dropImported: break
+        case .idle, .copy, .completeCopy, .follow, .undoCutover, .watchSource, .undoRevert, .restoreSource,
+            .dropImported:
+            break
         }
         backoff.reset()
         progress.problem = nil
         progress.step = nil
+        if step == .completeCopy { forgetCopyProgress() }
     }
 
     /// The worker must close its connections, which rolls back what is open. Returns the pause before the next step.

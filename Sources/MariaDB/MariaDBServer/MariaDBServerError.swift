@@ -47,7 +47,7 @@ package enum MariaDBServerError: Error, Sendable, Equatable, CustomStringConvert
             return
                 "\(name) was not found in PATH, \(MariaDBPrograms.standardDirectoriesText); install it with: apt-get install mariadb-backup (Debian, Ubuntu)"
         }
-        if ["mariadb-dump", "mariadb", "mariadb-binlog"].contains(name) {
+        if ["mariadb-dump", "mariadb"].contains(name) {
             return
                 "\(name) was not found in PATH, \(MariaDBPrograms.standardDirectoriesText); install it with: apt-get install mariadb-client (Debian, Ubuntu)"
         }

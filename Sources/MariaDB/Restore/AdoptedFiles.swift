@@ -1,5 +1,9 @@
+import BackupRepository
+import BinlogFormat
 package import BlockingClient
+import Glibc
 package import MariaDBServer
+import StatementGate
 import SystemIO
 
 /// The work that `ddbnode adopt` does on a stopped server's files, each step on a scratch server.
@@ -9,6 +13,7 @@ package struct AdoptedFiles {
         package let rootLogins: [String]
         /// The objects whose definers a node drops.
         package let orphans: [String]
+        package let accounts: [(user: String, host: String)]
     }
 
     private static let timeoutSeconds: Int = 86_400
@@ -61,7 +66,10 @@ package struct AdoptedFiles {
             }
             let findings: Findings = Findings(
                 rootLogins: try connection.textColumn(Self.rootLoginsSQL),
-                orphans: try connection.textColumn(Self.orphansSQL))
+                orphans: try connection.textColumn(Self.orphansSQL),
+                accounts: try connection.textRows(
+                    "SELECT User, Host FROM mysql.global_priv WHERE User NOT IN ('', 'root')"
+                ).map { ($0[0], $0[1]) })
             for table in Self.savedTables {
                 let arguments: [String] = [
                     "--no-create-info", "--skip-triggers", "--result-file=\(dumpPath(table))", "mysql", table,
@@ -90,36 +98,88 @@ package struct AdoptedFiles {
         }
     }
 
-    /// Counts the transactions that are not the node's own, which all concern its database `ddbnode`.
+    /// Counts the transactions that are not the node's own, which change nothing but its database `ddbnode`.
     /// Returns nil if the files cannot be read.
     package func clientTransactionCount(in binlogs: [String]) -> Int? {
-        guard let program = try? programs.binlog() else { return nil }
-        let arguments: [String] = ["--no-defaults", "--base64-output=decode-rows"] + binlogs.map { "\(datadir)/\($0)" }
         var count: Int = 0
         var isCounted: Bool = false
-        let exit: ProcessExit? = try? ProcessCommand(program, arguments).run(timeoutSeconds: 180) { line in
-            if line.first == UInt8(ascii: "#"), let start = line.firstRange(of: "\tGTID ".utf8)?.upperBound,
-                let digit = line[start...].first, digit >= 0x30, digit <= 0x39
-            {
-                count += 1
-                isCounted = true
+        for name in binlogs {
+            let descriptor: Int32 = open("\(datadir)/\(name)", O_RDONLY | O_CLOEXEC)
+            guard descriptor >= 0 else { return nil }
+            defer { close(descriptor) }
+            var splitter: EventSplitter = EventSplitter()
+            guard var offset = Self.endOfFormatDescription(in: descriptor) else { return nil }
+            while true {
+                guard let bytes = try? FileIO.read(descriptor, from: offset, count: 1 << 20) else { return nil }
+                if bytes.isEmpty { break }
+                offset += bytes.count
+                let result: Void? = try? splitter.feed(bytes) { event in
+                    if EventHeader(event)?.type == .gtid { isCounted = false }
+                    guard !isCounted, Self.isFromClient(event) else { return }
+                    count += 1
+                    isCounted = true
+                }
+                guard result != nil else { return nil }
             }
-            guard isCounted,
-                line.contains("ddbnode.".utf8) || line.contains("ddbnode`.".utf8)
-                    || line.starts(with: "FLUSH HOSTS".utf8)
-            else { return }
-            count -= 1
-            isCounted = false
         }
-        return exit?.isSuccess == true ? count : nil
+        return count
+    }
+
+    /// That event's checksum does not cover the flag of a file that is in use.
+    private static func endOfFormatDescription(in descriptor: Int32) -> Int? {
+        (try? FileIO.read(descriptor, from: 4, count: EventHeader.byteCount))?.withUnsafeBytes { EventHeader($0) }.map {
+            4 + $0.eventBytes
+        }
+    }
+
+    private static func isFromClient(_ event: UnsafeRawBufferPointer) -> Bool {
+        switch EventHeader(event)?.type {
+        case .tableMap: return TableMap(event)?.name.database != "ddbnode"
+        case .query:
+            guard let query = QueryEvent(event) else { return true }
+            let statement: LoggedStatement = LoggedStatement(query.sql, database: query.database, mode: .standard)
+            let objects: [LoggedStatement.Object] = statement.effect.objects
+            let isOwnDDL: Bool = !objects.isEmpty && objects.allSatisfy { $0.database == "ddbnode" }
+            return !isOwnDDL && statement.summary != "FLUSH HOSTS" && ![.begin, .commit].contains(statement.kind)
+        case .queryCompressed, .executeLoadQuery, .incident: return true
+        default: return false
+        }
+    }
+
+    /// Returns the index of a binlog whose server has crashed, and the name of its files without their numbers.
+    ///
+    /// - Parameter indexes: the paths of files that may be the index of a binlog.
+    package func unclosedBinlog(among indexes: [String]) -> (index: String, base: String)? {
+        for index in indexes {
+            let names: String = String(
+                decoding: (try? FileIO.readAll(index, bytesMax: Self.dumpBytesMax)) ?? [], as: UTF8.self)
+            guard let last = names.split(separator: "\n").last, let dot = last.lastIndex(of: ".")
+            else { continue }
+            let descriptor: Int32 = open(
+                last.hasPrefix("/") ? String(last) : "\(datadir)/\(last)", O_RDONLY | O_CLOEXEC)
+            guard descriptor >= 0 else { continue }
+            defer { close(descriptor) }
+            // The first event's lowest flag says that the file is in use.
+            let flags: UInt8 = (try? FileIO.read(descriptor, from: 4 + 17, count: 1))?.first ?? 0
+            if flags & 1 == 1 { return (index, String(last[..<dot].trimmingPrefix("./"))) }
+        }
+        return nil
+    }
+
+    /// Starts and stops the server with its binlog, which alone says which of the last transactions were committed.
+    package func recover(index: String, base: String) throws(OperationFailure) {
+        try withServer(adding: ["--log-bin=\(base)", "--log-bin-index=\(index)"]) { _ in }
     }
 
     private func dumpPath(_ table: String) -> String { "\(savedDirectory)/\(table).sql" }
 
-    private func withServer<Value>(_ body: (ScratchServer) throws(OperationFailure) -> Value) throws(OperationFailure)
+    private func withServer<Value>(
+        adding further: [String] = [], _ body: (ScratchServer) throws(OperationFailure) -> Value
+    ) throws(OperationFailure)
         -> Value
     {
-        let options: [String] = ["--skip-grant-tables", "--innodb-buffer-pool-size=128M", "--max-allowed-packet=1G"]
+        let options: [String] =
+            ["--skip-grant-tables", "--innodb-buffer-pool-size=128M", "--max-allowed-packet=1G"] + further
         let server: ScratchServer = try OperationFailure.catching { () throws(MariaDBServerError) in
             try ScratchServer(programs, datadir: datadir, work: savedDirectory, settings: settings, options: options)
         }

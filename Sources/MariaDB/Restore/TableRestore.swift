@@ -45,30 +45,8 @@ package struct TableRestore: Sendable {
             DDLText(try scratch.rows("SHOW CREATE TABLE \(table.quotedName)").first, column: 1))
         definition.removeForeignKeys()
         definition.removeDefaultsFromSequences()
-        try definition.restoreExactValues(of: table, on: scratch)
+        try definition.restoreExactValues(of: table.quotedName, on: scratch)
         return definition
-    }
-
-    /// A statement that writes one key twice leaves a history row whose period is empty. The server refuses to insert
-    /// such a row, so it is inserted and deleted at its own instant. The copy must have no current rows yet.
-    private static func copyEmptyPeriods(
-        of table: Table, from scratch: BlockingConnection, into name: String, on live: BlockingConnection
-    )
-        throws(OperationFailure)
-    {
-        guard table.period.count == 2, case let (start, end) = (table.period[0].expression, table.period[1].expression)
-        else { return }
-        let values: String = (["UNIX_TIMESTAMP(\(start))"] + table.columns.map(\.expression)).joined(separator: ",")
-        let names: String = table.columns.map { Quoting.identifier($0.name) }.joined(separator: ",")
-        defer { try? live.run("SET timestamp = DEFAULT") }
-        try scratch.forEachRow("SELECT \(values) FROM \(table.quotedName) FOR SYSTEM_TIME ALL WHERE \(start) = \(end)")
-        { row throws(OperationFailure) in
-            var insert: [UInt8] = Array("INSERT INTO \(name) (\(names)) VALUES ".utf8)
-            RowLoader.append(Array(row.dropFirst()), table.columns.map(\.literal), to: &insert)
-            try live.run("SET timestamp = \(row[0].map { String(decoding: $0, as: UTF8.self) } ?? "NULL")")
-            try live.run(bytes: insert)
-            try live.run("DELETE FROM \(name)")
-        }
     }
 
     /// The rows go into a table with a temporary name, so that a failure leaves nothing that looks complete. Returns
@@ -104,9 +82,7 @@ package struct TableRestore: Sendable {
             let loader = try RowLoader([live])
             defer { try? loader.finish() }
             try scratch.run("SET SESSION character_set_results=binary")
-            try Self.copyEmptyPeriods(of: table, from: scratch, into: partial, on: live)
-            let rest: String = table.period.isEmpty ? "TRUE" : table.period.map(\.expression).joined(separator: " <> ")
-            try loader.copy(table, from: scratch, into: partial, where: rest) { count throws(OperationFailure) in
+            try loader.copy(table, from: scratch, into: partial) { count throws(OperationFailure) in
                 try progress("\(count) of about \(table.rowCount) rows are copied")
             }
             try loader.finish()

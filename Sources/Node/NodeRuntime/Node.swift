@@ -51,7 +51,10 @@ import TableChecksums
     private lazy var admin: ClusterAdmin = ClusterAdmin(self, database, changes, reporter)
     private(set) lazy var importKeeper: ImportKeeper = ImportKeeper(
         context, duty: { [unowned self] in database.settingsDuty }, mysqlAddress: { [unowned self] in reporter.reachableMySQLAddress },
-        changed: { [unowned self] in clients.nodeChanged() })
+        changed: { [unowned self] in
+            clients.nodeChanged()
+            database.importPhaseChanged()
+        })
     private(set) lazy var backup: BackupService = BackupService(context, delegate: self)
     private(set) lazy var reporter: NodeReporter = NodeReporter(self, database, members, changes.failoverPause, leaderSearch)
     private(set) lazy var peers: PeerService = PeerService(self, members, admin)

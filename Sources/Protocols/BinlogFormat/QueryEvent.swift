@@ -12,6 +12,8 @@ package struct QueryEvent: Equatable, Sendable {
     package private(set) var sqlMode: UInt64 = 0
     /// The ID of a collation of `character_set_client`, or nil if the event has none.
     package private(set) var clientCollationID: UInt16?
+    /// The IDs of `collation_connection` and `collation_server`, or nil if the event has none.
+    package private(set) var connectionCollationID: UInt16?, serverCollationID: UInt16?
 
     /// Returns nil if the event is malformed.
     ///
@@ -41,7 +43,11 @@ package struct QueryEvent: Equatable, Sendable {
             // Q_CATALOG_NZ_CODE
             case 6: offset += 1 + Int(variables.littleEndian(at: offset, as: UInt8.self) ?? 0)
             // Q_CHARSET_CODE
-            case 4: return clientCollationID = variables.littleEndian(at: offset, as: UInt16.self)
+            case 4:
+                clientCollationID = variables.littleEndian(at: offset, as: UInt16.self)
+                connectionCollationID = variables.littleEndian(at: offset + 2, as: UInt16.self)
+                serverCollationID = variables.littleEndian(at: offset + 4, as: UInt16.self)
+                return
             default: return
             }
         }

@@ -58,7 +58,9 @@ package struct TableMap {
     }
 
     /// Counts the row images of a complete, uncompressed row event with full images. Returns nil if it cannot be parsed.
-    func imageCount(in event: UnsafeRawBufferPointer, bitmapCount: Int) -> Int? {
+    ///
+    /// - Parameter visit: receives the index of the column and the offset of each value that is not NULL.
+    func imageCount(in event: UnsafeRawBufferPointer, bitmapCount: Int, visit: (Int, Int) -> Void = { _, _ in }) -> Int? {
         var offset = Self.bodyOffset
         guard let widths, !widths.isEmpty, Self.readCount(event, &offset) == widths.count else { return nil }
         let bitmapBytes = (widths.count + 7) / 8
@@ -69,6 +71,7 @@ package struct TableMap {
             let nulls = offset
             offset += bitmapBytes
             for (column, width) in widths.enumerated() where event[nulls + column / 8] >> UInt8(column % 8) & 1 == 0 {
+                visit(column, offset)
                 switch width {
                 case .fixed(let bytes): offset += bytes
                 case .prefixed(let bytes):
@@ -85,6 +88,13 @@ package struct TableMap {
     package func rowCount(in event: UnsafeRawBufferPointer, type: EventType) -> Int? {
         let imagesPerRow = type == .updateRowsV1 ? 2 : 1
         return imageCount(in: event, bitmapCount: imagesPerRow).map { $0 / imagesPerRow }
+    }
+
+    /// Returns the offsets of a column's values in a complete row event, or nil if it cannot be parsed.
+    package func offsets(ofColumn wanted: Int, in event: UnsafeRawBufferPointer, type: EventType) -> [Int]? {
+        var offsets: [Int] = []
+        let count = imageCount(in: event, bitmapCount: type == .updateRowsV1 ? 2 : 1) { if $0 == wanted { offsets.append($1) } }
+        return count.map { _ in offsets }
     }
 
     /// Reads a length-encoded number below 65,536.

@@ -1,3 +1,4 @@
+import ClusterModel
 import MariaDBConnector
 
 /// The authentication data of all database accounts with one user name, whatever their hosts.
@@ -5,9 +6,12 @@ struct AccountEntries {
     /// The stored password hashes. From the matching hash and a client's challenge response, the node derives a credential to log in as that client.
     let passwordHashes: [[UInt8]]
     let requiresTLS: Bool
+    /// The address as which a client on this machine logs in, or nil for `localhost`.
+    let loopbackAddress: String?
 
     /// - Parameter definitions: the JSON values of `mysql.global_priv.Priv`.
-    init(_ definitions: [String]) {
+    init(_ definitions: [String], hosts: [String]) {
+        loopbackAddress = LocalLogins.address(forHosts: hosts)
         passwordHashes = definitions.flatMap(NativePassword.storedHashes)
         // An `ssl_type` of 0 means that TLS is not required.
         requiresTLS = definitions.contains { $0.contains(#""ssl_type":"#) && !$0.contains(#""ssl_type":0"#) }

@@ -49,6 +49,7 @@ package final class Authenticator {
             return nil
         }
         var account = account.with(passwordHash: hash)
+        account.clientHost = account.clientHost ?? entries.loopbackAddress
         if entries.requiresTLS { account.negotiatedTLS = agreement }
         return recentLogins.contains(account, age: age, nowMs: EventLoop.nowMs()) ? account : nil
     }
@@ -59,9 +60,10 @@ package final class Authenticator {
         _ account: DatabaseAccount, _ response: NativePasswordResponse?, _ agreement: NegotiatedTLS?, done: @escaping (DatabaseAccount) -> Void
     ) {
         let response = response.flatMap { $0.answer.isEmpty ? nil : $0 }
-        guard response != nil || agreement != nil else { return done(account) }
+        guard response != nil || agreement != nil || account.clientHost == nil else { return done(account) }
         func completed(by entries: AccountEntries) -> DatabaseAccount {
             var account = account
+            account.clientHost = account.clientHost ?? entries.loopbackAddress
             if entries.requiresTLS { account.negotiatedTLS = agreement }
             return response?.passwordHash(by: entries.passwordHashes).map(account.with(passwordHash:)) ?? account
         }
@@ -74,9 +76,9 @@ package final class Authenticator {
     /// Calls `done` with nil if the database does not answer.
     func findEntries(of user: String, done: @escaping (AccountEntries?) -> Void) {
         let age = privilegeGeneration.value
-        lookupConnection.query("SELECT Priv FROM mysql.global_priv WHERE User=\(SQLText.hexLiteral(Array(user.utf8)))") { [self] result in
+        lookupConnection.query("SELECT Priv, Host FROM mysql.global_priv WHERE User=\(SQLText.hexLiteral(Array(user.utf8)))") { [self] result in
             guard case .success(let found) = result else { return done(nil) }
-            let entries = AccountEntries(found.rows.compactMap { $0.first.flatMap { $0 } })
+            let entries = AccountEntries(found.rows.compactMap { $0[0] }, hosts: found.rows.compactMap { $0[1] })
             accountCache.store(entries, of: user, age: age)
             done(entries)
         }

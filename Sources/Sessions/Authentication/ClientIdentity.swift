@@ -161,13 +161,14 @@ package final class ClientIdentity {
     /// If the account requires TLS and the client's connection is encrypted, the database login uses TLS too.
     private func logIn(_ account: DatabaseAccount, deadlineMs: Int, _ done: @escaping Done) {
         let again = { [self] in logIn(account, deadlineMs: deadlineMs, done) }
-        guard let negotiatedTLS else { return verifyCredentials(account, deadlineMs: deadlineMs, again: again, done) }
+        guard negotiatedTLS != nil || account.clientHost == nil else { return verifyCredentials(account, deadlineMs: deadlineMs, again: again, done) }
         isLoggingIn = true
         authenticator.findEntries(of: account.user) { [self] entries in
             guard isConnected else { return }
             if entries == nil, mayWaitForDatabase(until: deadlineMs) { return scheduleRetry(again) }
             var account = account
-            if entries?.requiresTLS == true {
+            account.clientHost = account.clientHost ?? entries?.loopbackAddress
+            if let negotiatedTLS, entries?.requiresTLS == true {
                 account = account.with(passwordHash: Digests.sha1(Array(account.password.utf8)))
                 account.negotiatedTLS = negotiatedTLS
             }
@@ -230,7 +231,7 @@ package final class ClientIdentity {
             guard isConnected else { return }
             // The system's root user gets `root@localhost`, unless it has given the password of another root account.
             var completed = completed
-            if completed.passwordHash != nil { completed.clientHost = loginHost(for: account.user) }
+            if completed.passwordHash != nil { completed.clientHost = loginHost(for: account.user) ?? completed.clientHost }
             authenticator.logInToDatabase(completed, relay) { [self] hasBegun in
                 if !hasBegun { auditFailedLogin(of: account.user) }
                 peer?.close()

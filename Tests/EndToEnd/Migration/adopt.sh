@@ -33,6 +33,8 @@ if [ ${#runner[@]} -eq 0 ]; then
     for text in 'my.cnf:4: log_bin was dropped' 'my.cnf:5: max_connections was dropped' '50-server.cnf:5: no_such_option was dropped'; do
         expect "$text" cat adopt.log
     done
+    for text in 'max_connections was 500, and is' 'binlog_format was MIXED, and is ROW'; do expect "$text" cat adopt.log; done
+    if grep 'sql_mode was' adopt.log; then fail "a setting that is kept is reported"; fi
     run_node
     expect $'ANSI_QUOTES\t1\tlatin1' new -uapp -p'app secret' -e 'SELECT @@sql_mode, @@slow_query_log, @@GLOBAL.character_set_server'
     refuse 'stop all nodes' ddbnode adopt --undo --data node1
@@ -49,13 +51,27 @@ if [ ${#runner[@]} -eq 0 ]; then
     ddbnode check-config node1/node.json >/dev/null
     ddbnode adopt --undo --data node1 >/dev/null
     rm -r node1
+
+    say "a server that has crashed"
+    start_source
+    start_writer $source_port 100
+    await_writes 200
+    stop KILL old
+    stop_writer
+    expect 'recovering from' "${adopt[@]}"
+    run_node
+    missing=$(comm -23 <(sort acknowledged) <(stored 1 -e 'SELECT id FROM shop.orders' | sort) | wc -l)
+    [ "$missing" -eq 0 ] || fail "$missing acknowledged writes are missing"
+    stop_node
+    ddbnode adopt --undo --data node1 >/dev/null
+    rm -r node1
 fi
 
 "${adopt[@]}" >adopt.log
 expect 'view shop.orphan runs as root@::1' cat adopt.log
 [ "$(stat -c %i node1/mariadb/ibdata1)" = "$inode" ] || fail "the files were copied"
 run_node
-new -uapp -p'app secret' -e "INSERT INTO shop.orders VALUES (1, 1, 'first')"
+new -uapp -p'app secret' -e "INSERT INTO shop.orders VALUES (1, 1, 'the database ddbnode. is not written')"
 if [ ${#runner[@]} -eq 0 ]; then
     export DDBNODE_AUTHENTICATION=accounts
     for number in 2 3; do start_node $number; done

@@ -11,7 +11,7 @@ page() {
     timeout 300 bash -e block.sh | tee printed.log
     python3 -B "$root/Tests/Support/ScriptHarness/shown_output.py" "$root/Docs/Migration.md" shell "$1" <printed.log
 }
-[ "$(grep -c '^```shell' "$root/Docs/Migration.md")" -eq 6 ] || fail "the page has a block that this test does not run"
+[ "$(grep -c '^```shell' "$root/Docs/Migration.md")" -eq 8 ] || fail "the page has a block that this test does not run"
 
 export DDBNODE_AUTHENTICATION=accounts WRITES=500
 if [ "${1:-}" = 11.8 ]; then source_runner=("$root/scripts/test/debian13.sh"); fi
@@ -41,7 +41,9 @@ old -e 'CREATE EVENT shop.once ON SCHEDULE AT NOW() + INTERVAL 2 SECOND ON COMPL
 has_run() { old -e "SELECT STATUS FROM information_schema.EVENTS WHERE EVENT_NAME = 'once'" | grep DISABLED; }
 eventually 20 has_run
 await_writes 500
+page 4
 page 3
+page 5
 stop_writer
 await_position 2
 require_acknowledged stored 2
@@ -65,7 +67,7 @@ await_writes
 stop KILL 1
 await_writes
 eventually 60 ddbnode import status "$work/node2"
-page 4
+page 6
 start_node 1
 eventually 120 tolerates_failure 1
 stop_writer
@@ -76,11 +78,11 @@ expect 'never=DISABLED,once=DISABLED,tick=ENABLED,yearly=ENABLED' old -e "SELECT
 refuse 'refuses writes' new -uapp -p'app secret' -e 'INSERT INTO shop.visits VALUES (1, 1)'
 start_writer $source_port 2000000
 await_writes
-page 5
+page 7
 page 2
-page 3
+page 5
 stop_writer
-page 6
+page 8
 await_position 2
 require_acknowledged stored 2
 if grep -rl --binary-files=binary 'mover secret' node[123] node[123].log; then fail "the source's password was stored in clear text"; fi

@@ -36,7 +36,7 @@ old -e 'DROP TABLE shop.wide'
 say "objects in the system databases"
 old -e 'CREATE TABLE mysql.notes (i INT); CREATE DATABASE ddbnode'
 notes=$(import start "${from[@]}")
-for text in mysql.notes 'database ddbnode was left out'; do expect "$text" echo "$notes"; done
+for text in mysql.notes 'left out the database ddbnode'; do expect "$text" echo "$notes"; done
 import abort --yes >/dev/null
 old -e 'DROP TABLE mysql.notes; DROP DATABASE ddbnode'
 
@@ -54,13 +54,6 @@ expect following import start "${from[@]}"
 wait "$aborter" || true
 import abort --yes >/dev/null
 
-say "a definition that the server cannot print"
-old -e "CREATE TABLE shop.votes (vote ENUM('👍', '👎') COLLATE utf8mb4_bin); INSERT INTO shop.votes VALUES ('👎')"
-expect 'such as emoji' import start "${from[@]}"
-refuse 'votes' import cutover --yes
-import abort --yes >/dev/null
-old -e 'DROP TABLE shop.votes'
-
 say "settings and definers that do not move"
 old -e "SET GLOBAL init_connect = 'SET NAMES utf8mb4', autocommit = 0, sql_safe_updates = 1"
 findings=$(import check "${from[@]}")
@@ -76,7 +69,7 @@ old -e "SET GLOBAL time_zone = '+05:00'; SET time_zone = '+05:00'; CREATE TABLE 
 notes=$(import start "${from[@]}")
 for text in 'computed again in UTC' 'stale` was left out'; do expect "$text" echo "$notes"; done
 old -e 'DROP VIEW shop.stale'
-refuse 'days` differ' import cutover --yes
+refuse 'shop.days:rows' import cutover --yes
 import abort --yes >/dev/null
 old -e 'DROP TABLE shop.days; SET GLOBAL time_zone = SYSTEM'
 
@@ -142,9 +135,9 @@ new -e "DROP DATABASE shop; DROP DATABASE \`it's \`\`odd\`\` %\`"
 start_source
 
 say "an account that the cluster has too"
-import start "${from[@]}" >/dev/null
-old -e 'DROP USER u1'
-eventually 30 sh -c "ddbnode import status $node | grep 'DROP USER statement was left out'"
+expect 'has one of that name' import start "${from[@]}"
+old -e 'DROP USER u1; CREATE USER afterwards'
+eventually 30 stored 2 -e 'SHOW CREATE USER afterwards'
 expect u1 stored 2 -e 'SHOW CREATE USER u1'
 import abort --yes >/dev/null
 

@@ -80,7 +80,7 @@ package struct LogQuery: Equatable, Sendable {
     }
 }
 
-package struct QualifiedName: Equatable, Sendable, CustomStringConvertible {
+package struct QualifiedName: Hashable, Sendable, CustomStringConvertible {
     package let database: String
     package let table: String
 

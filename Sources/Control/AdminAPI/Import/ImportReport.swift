@@ -12,6 +12,8 @@ package struct ImportReport: Equatable, Sendable {
         }
     }
 
+    private static let differenceNames: [String] = ["difference", "difference_source", "difference_cluster"]
+
     package var phase: ImportPhase = .none
     /// The form is `user@host:port`.
     package var source: String?
@@ -34,6 +36,12 @@ package struct ImportReport: Equatable, Sendable {
     /// The word of the request that is being carried out.
     package var request: String?
     package var notes: [String] = []
+    /// Whether some tables must be copied again, or may have to.
+    package var isCopyIncomplete: Bool = false
+    /// The ID of the last comparison, if `verify` has asked for it.
+    package var comparison: String?
+    /// The result of the last comparison.
+    package var differences: [ImportDifference] = []
 
     package init() {}
 
@@ -55,20 +63,29 @@ package struct ImportReport: Equatable, Sendable {
         problem = fields["error"].map { Problem($0, isTransient: fields["error_is_transient"] != "false") }
         lastError = fields["last_error"]
         request = fields["request"]
-        notes = rows.filter { $0.count == 2 && $0[0] == "note" }.map { $0[1] }
+        isCopyIncomplete = fields["copy_incomplete"] != nil
+        comparison = fields["comparison"]
+        func values(_ name: String) -> [String] { rows.filter { $0.count == 2 && $0[0] == name }.map { $0[1] } }
+        notes = values("note")
+        let sides = zip(values(Self.differenceNames[1]), values(Self.differenceNames[2]))
+        differences = zip(values(Self.differenceNames[0]), sides).map { ImportDifference($0, source: $1.0, cluster: $1.1) }
     }
 
-    /// The names and values of everything that is set, except for the notes.
+    /// The names and values of everything that is set, except for the notes and the differences.
     package var fields: [(name: String, value: String)] {
         let all: KeyValuePairs<String, String?> = [
             "copied_bytes": copiedBytes?.description, "cutover_ms": cutoverMs?.description, "error": problem?.message,
             "error_is_transient": problem?.isTransient.description, "lag_ms": lagMs?.description, "last_error": lastError,
             "phase": phase.rawValue, "position": position, "reverse": isReverse ? "true" : nil,
             "seconds_left": secondsLeft?.description, "source": source, "source_writes": hasSourceWrites ? "true" : nil,
-            "step": step, "total_bytes": totalBytes?.description, "request": request,
+            "step": step, "total_bytes": totalBytes?.description, "request": request, "copy_incomplete": isCopyIncomplete ? "true" : nil,
+            "comparison": comparison,
         ]
         return all.compactMap { name, value in value.map { (name, $0) } }
     }
 
-    package var rows: [[String]] { fields.map { [$0.name, $0.value] } + notes.map { ["note", $0] } }
+    package var rows: [[String]] {
+        let listed: [[String]] = differences.flatMap { zip(Self.differenceNames, $0.row).map { [$0, $1] } }
+        return fields.map { [$0.name, $0.value] } + notes.map { ["note", $0] } + listed
+    }
 }

@@ -2,21 +2,11 @@ import AdminAPI
 import BlockingClient
 import ClusterModel
 import Digests
+import SystemIO
 
 extension ImportSource {
-    /// Uses TLS if the server offers it.
     func connect(timeoutSeconds: UInt32 = 60) throws(OperationFailure) -> BlockingConnection {
-        func open(usesTLS: Bool) throws(OperationFailure) -> BlockingConnection {
-            try BlockingConnection(
-                .tcp(host: address.host, port: address.port), name: "the source \(address)", user: user,
-                password: password,
-                timeoutSeconds: timeoutSeconds, usesTLS: usesTLS)
-        }
-        let connection: BlockingConnection
-        do throws(OperationFailure) { connection = try open(usesTLS: true) } catch {
-            guard BlockingConnection.isMissingTLS(error) else { throw error }
-            connection = try open(usesTLS: false)
-        }
+        let connection: BlockingConnection = try logIn(timeoutSeconds: timeoutSeconds)
         // The server's own defaults must not change what is read.
         try connection.run(
             "SET NAMES utf8mb4",
@@ -29,6 +19,33 @@ extension ImportSource {
                 : "SET SESSION max_execution_time=0, information_schema_stats_expiry=0",
             "SET SESSION TRANSACTION ISOLATION LEVEL REPEATABLE READ")
         return connection
+    }
+
+    /// Uses TLS if the server offers it, and insists on it if there are trusted CAs.
+    private func logIn(timeoutSeconds: UInt32) throws(OperationFailure) -> BlockingConnection {
+        func open(usesTLS: Bool, trusting file: String? = nil) throws(OperationFailure) -> BlockingConnection {
+            try BlockingConnection(
+                .tcp(host: address.host, port: address.port), name: "the source \(address)", user: user,
+                password: password, timeoutSeconds: timeoutSeconds, usesTLS: usesTLS, trustedCAs: file)
+        }
+        guard !trustedCAs.isEmpty else {
+            do throws(OperationFailure) { return try open(usesTLS: true) } catch {
+                guard BlockingConnection.isMissingTLS(error) else { throw error }
+                return try open(usesTLS: false)
+            }
+        }
+        // The library takes certificates only from a file.
+        let directory: String = try OperationFailure.catching { () throws(SystemError) in
+            try FileTree.createTemporary(prefix: "ddbnode-import")
+        }
+        defer { try? FileTree.remove(directory) }
+        try OperationFailure.catching { () throws(SystemError) in
+            try FileIO.write(Array(trustedCAs.utf8), toFile: directory + "/ca.pem")
+        }
+        do throws(OperationFailure) { return try open(usesTLS: true, trusting: directory + "/ca.pem") } catch {
+            guard error.number == BlockingConnection.tlsErrorNumber else { throw error }
+            throw error.adding("its certificate must name \(address.host), and be signed by a CA of --source-ca")
+        }
     }
 
     /// The password is stored in a replicated table, and therefore in binlogs. It is encrypted there with AES-256-GCM.

@@ -1,6 +1,7 @@
 import AdminAPI
 import BlockingClient
 import ClusterModel
+import Console
 import Digests
 
 /// The cluster that receives the data, as its master describes it to the worker.
@@ -21,6 +22,7 @@ struct TargetCluster: Sendable {
 
     static let loaderCount: Int = 4
     static let accountsUser: String = "import_accounts"
+    static let reverseUser: String = "import_reverse"
 
     let settings: ImportWorkerSettings
 
@@ -29,6 +31,17 @@ struct TargetCluster: Sendable {
     /// - Parameter slot: nil for a connection that only reads.
     func connect(_ slot: Slot?) throws(OperationFailure) -> BlockingConnection {
         try connect(slot, user: settings.user, password: settings.password)
+    }
+
+    /// Returns the variables that a client's new session gets. The node sets some of them itself.
+    func sessionVariables() throws(OperationFailure) -> [String: String] {
+        do throws(CommandConnection.Failure) {
+            let node: CommandConnection = try .open(NodeAccess(.dataDirectory(settings.dataDirectory)))
+            let rows: [[String?]] = try node.request("SHOW SESSION VARIABLES").rows
+            return Dictionary(rows.map { ($0[0] ?? "", $0[1] ?? "") }) { first, _ in first }
+        } catch {
+            throw .transient("the master does not tell a session's settings: \(error.reason)")
+        }
     }
 
     /// Only a role's administrator can grant it, and the node's own accounts must not change. Account statements

@@ -4,11 +4,12 @@ import ClusterModel
 /// Tells the objects that an import has created from those that the cluster had before. Clients create none meanwhile.
 enum ImportedObjects {
     static func key(of account: Account) -> String { "account " + account.quotedName }
+    static func key(ofPublic grant: Grant) -> String { "public \(grant)" }
     static func key(ofSetting name: String) -> String { "setting " + name }
 
     static func existing(on target: BlockingConnection) throws(OperationFailure) -> [String] {
         try databases(on: target).map { "database " + $0 } + Account.list(on: target).map(key)
-            + settings(on: target).map(key)
+            + settings(on: target).map(key) + publicGrants(on: target).map(key)
     }
 
     /// The databases that the cluster had before were empty, and are left so.
@@ -24,13 +25,27 @@ enum ImportedObjects {
             }
         }
         for account in try Account.list(on: target)
-        where !existing.contains(key(of: account)) && !account.isReserved && !account.isPublic {
+        where !existing.contains(key(of: account))
+            && !account.isPublic && (!account.isReserved || account.user == TargetCluster.accountsUser)
+        {
             try target.run(account.dropSQL)
         }
+        for grant in try publicGrants(on: target) where !existing.contains(key(ofPublic: grant)) {
+            for sql in grant.revokeSQL(from: "PUBLIC") { try target.run(sql) }
+        }
+        // Release 0.2.0 has also copied the variables in `nodeLimits`.
         for name in try settings(on: target)
-        where !existing.contains(key(ofSetting: name)) && SourceCheck.copiedVariables.contains(name) {
+        where !existing.contains(key(ofSetting: name))
+            && (SourceSettings.copiedVariables + SourceSettings.nodeLimits.keys).contains(name)
+        {
             try target.run("DELETE FROM ddbnode.settings WHERE name = '\(name)'")
         }
+    }
+
+    private static func publicGrants(on target: BlockingConnection) throws(OperationFailure) -> [Grant] {
+        guard var everybody = try Account.list(on: target).first(where: \.isPublic) else { return [] }
+        try everybody.read(from: target)
+        return everybody.grants
     }
 
     private static func databases(on target: BlockingConnection) throws(OperationFailure) -> [String] {

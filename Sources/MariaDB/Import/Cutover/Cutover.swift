@@ -10,35 +10,37 @@ import SystemIO
 /// phase `cutting-over` runs them, so a failure or a failover at any step leaves exactly one side writable.
 struct Cutover {
     private static let lagMsMax: Int = 5000
-    /// A comparison that is this fast is repeated on the read-only source.
+    /// If the rows of all tables are compared this fast, they are compared again on the read-only source.
     private static let quickComparison: Duration = .milliseconds(250)
+    /// A client that ignores read_only gets this much time to show itself.
+    private static let observation: Duration = .milliseconds(100)
+    private static let operatorWait: Duration = .seconds(15 * 60)
 
     let cluster: TargetCluster
     let record: ImportRecord
     let progress: ImportProgress
     let follower: BinlogFollower?
 
-    func run(reverse: Bool) throws(OperationFailure) {
-        let server = try record.source(cluster)
-        let source = try server.connect(timeoutSeconds: 10)
+    func run(_ options: CutoverOptions) throws(OperationFailure) {
+        let source: BlockingConnection = try record.source(cluster).connect(timeoutSeconds: 10)
         guard try source.textRows("SHOW GLOBAL STATUS LIKE 'Slaves_running'").allSatisfy({ $0.last == "0" }) else {
             throw OperationFailure(
                 "the source is a replica; stop the writers of its primary, let it catch up, and run STOP ALL SLAVES on it"
             )
         }
-        if let follower {
-            guard try follower.follow(for: .seconds(5), until: SourcePosition(endOf: source)) else {
-                throw OperationFailure(
-                    "the lag is too high (\((follower.lagMs ?? Self.lagMsMax) / 1000) s); wait until ddbnode import status shows none"
-                )
-            }
+        if let follower, try !follower.catchUp(within: .seconds(5)) {
+            throw OperationFailure(
+                "the lag is too high (\((follower.lagMs ?? Self.lagMsMax) / 1000) s); wait until ddbnode import status shows none"
+            )
         }
-        let replication = reverse ? try ReverseReplication(cluster, source, record) : nil
-        let comparison = Comparison(
-            server: server, cluster: cluster, progress: progress, follower: follower, notes: record.list(.notes))
-        let comparisonStart = ContinuousClock.now
-        if follower != nil { try comparison.run() }
-        let comparesAgain = comparisonStart.duration(to: .now) < Self.quickComparison
+        let replication: ReverseReplication? =
+            options.reverse ? try ReverseReplication(cluster, source, record, accepted: options.accepted) : nil
+        let comparison: Comparison = try Comparison(cluster, record, progress, follower, accepted: options.accepted)
+        if follower != nil {
+            try comparison.run(isFinal: false)
+            try comparison.requireEquality()
+        }
+        if options.waitsForReadOnly { try awaitReadOnly(source) }
 
         progress.describe("making the source read-only")
         let variables = try source.variables()
@@ -47,57 +49,105 @@ struct Cutover {
         if runsEvents { try record.connection.run(StoredSettings.createTableSQL) }
         try replication?.createAccount()
         if source.isMariaDB { try handOverRoles(source) }
+        var notes: [String] = [Self.persistenceNote(reverse: options.reverse)] + (replication?.notes ?? [])
+        if !runsEvents,
+            try source.textValue("SELECT COUNT(*) FROM information_schema.EVENTS WHERE STATUS = 'ENABLED'") != "0"
+        {
+            notes.append(
+                "The source's event scheduler was off. To run the events, send SET GLOBAL event_scheduler = ON to the cluster."
+            )
+        }
         try record.commit([
             .phase: ImportPhase.cuttingOver.rawValue, .restore: ImportRecord.encode(restore),
             .scheduler: runsEvents ? "ON" : "",
         ])
-        try catchUp(source)
+        try catchUp()
         let start = ContinuousClock.now
         let state: String
         do throws(OperationFailure) {
-            state = try stopWrites(
-                on: source, runsEvents: runsEvents, comparison: comparesAgain ? comparison : nil, replication)
+            try makeReadOnly(source, variables)
+            state = try takeLastWrites(from: source, comparison, replication)
         } catch {
             // This must not wait for the cluster, which may be unable to record anything.
             try? Self.restoreSource(cluster, record)
             throw error
         }
+        notes += comparison.all.filter { $0.isAmong(options.accepted) }.map {
+            "The difference \($0.name) was accepted: the source has \($0.source), and the cluster has \($0.cluster)."
+        }
         try record.connection.run("START TRANSACTION")
         if runsEvents { try record.connection.run(StoredSettings.replacingSQL(name: "event_scheduler", value: "ON")) }
         try record.commit([
-            .phase: ImportPhase.cutOver.rawValue, .reverse: reverse ? "true" : "", .sourceState: state, .error: "",
+            .phase: ImportPhase.cutOver.rawValue, .reverse: options.reverse ? "true" : "", .sourceState: state,
+            .error: "",
             .cutoverMs: "\(Int(start.duration(to: .now) / .milliseconds(1)))",
-            .notes: ImportRecord.encode(record.list(.notes) + [Self.persistenceNote(reverse: reverse)]),
+            .notes: ImportRecord.encode(record.list(.notes) + notes.prefix(200)),
         ])
     }
 
-    /// Makes the source read-only, and applies its last transactions. Returns its binlog state.
-    private func stopWrites(
-        on source: BlockingConnection, runsEvents: Bool, comparison: Comparison?, _ replication: ReverseReplication?
+    private func awaitReadOnly(_ source: BlockingConnection) throws(OperationFailure) {
+        progress.describe("waiting for you to make the source read-only")
+        let deadline: ContinuousClock.Instant = .now + Self.operatorWait
+        while try source.textValue("SELECT @@GLOBAL.read_only") == "0" {
+            try progress.checkInterruption()
+            guard .now < deadline else { throw OperationFailure("the source did not become read-only in 15 minutes") }
+            if let follower {
+                try follower.follow(for: .milliseconds(50))
+            } else {
+                SystemThread.pause(milliseconds: 50)
+            }
+        }
+    }
+
+    /// A managed service gives no account the privileges for this. Its operator has made the source read-only instead.
+    private func makeReadOnly(_ source: BlockingConnection, _ variables: [String: String]) throws(OperationFailure) {
+        // Events run with their definers' privileges, which may bypass read_only.
+        let scheduler: [String] = variables["event_scheduler"] == "ON" ? ["SET GLOBAL event_scheduler=OFF"] : []
+        for sql in scheduler + ["SET GLOBAL \(source.isMariaDB ? "read_only" : "super_read_only")=ON"] {
+            do throws(OperationFailure) { try source.run(sql) } catch {
+                let failure: OperationFailure = error.explaining("the source cannot be made read-only")
+                guard error.number == Self.accessDeniedNumber else {
+                    throw failure.adding("a long write or a lock may be in the way")
+                }
+                if variables["read_only"] == "OFF" {
+                    throw failure.adding("make it read-only yourself, when cutover --wait-for-read-only asks for that")
+                }
+            }
+        }
+    }
+
+    /// Applies and compares what the read-only source has. Returns its binlog state.
+    private func takeLastWrites(
+        from source: BlockingConnection, _ comparison: Comparison, _ replication: ReverseReplication?
     )
         throws(OperationFailure) -> String
     {
-        // Events run with their definers' privileges, which may bypass read_only.
-        if runsEvents { try source.run("SET GLOBAL event_scheduler=OFF") }
-        do throws(OperationFailure) {
-            try source.run("SET GLOBAL \(source.isMariaDB ? "read_only" : "super_read_only")=ON")
-        } catch {
-            throw OperationFailure(
-                "the source cannot be made read-only, because of a long write, a lock or a missing privilege: \(error)")
-        }
+        let observedUntil: ContinuousClock.Instant = .now + Self.observation
         let state = try Self.binlogState(of: source)
-        try catchUp(source)
-        try comparison?.run()
+        try catchUp()
+        follower?.changes.hasAny = false
+        if follower == nil {
+            try comparison.run(isFinal: true)
+        } else {
+            try comparison.finish(withAllRows: comparison.rowDuration < Self.quickComparison)
+        }
+        if comparison.unexpected.isEmpty {
+            comparison.otherDifferences = try Counters.copy(from: source, to: record.connection)
+        }
         if source.isMariaDB { try Self.copyEventStatuses(from: source, to: record.connection) }
-        try replication?.start()
-        // A client that ignores read_only gets some time to show itself.
-        SystemThread.pause(milliseconds: 100)
-        guard try Self.binlogState(of: source) == state else {
+        SystemThread.pause(
+            milliseconds: max(0, Int(ContinuousClock.now.duration(to: observedUntil) / .milliseconds(1))))
+        // A managed service continues to write to its own tables.
+        let last: String = try Self.binlogState(of: source)
+        if last != state { try catchUp() }
+        guard follower.map({ !$0.changes.hasAny }) ?? (last == state) else {
             throw OperationFailure(
                 "a privileged client wrote to the source although it was read-only; ddbnode import check names the candidates"
             )
         }
-        return state
+        try comparison.requireEquality()
+        try replication?.start()
+        return last
     }
 
     /// The import's account has created the roles. Their administrators on the source get them, if the cluster has
@@ -112,8 +162,8 @@ struct Cutover {
         }
     }
 
-    private func catchUp(_ source: BlockingConnection) throws(OperationFailure) {
-        guard let follower, try !follower.follow(for: .seconds(5), until: SourcePosition(endOf: source)) else { return }
+    private func catchUp() throws(OperationFailure) {
+        guard let follower, try !follower.catchUp(within: .seconds(5)) else { return }
         throw OperationFailure("the cluster did not apply the source's last transactions in 5 s")
     }
 

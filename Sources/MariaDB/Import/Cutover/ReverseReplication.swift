@@ -12,15 +12,19 @@ struct ReverseReplication {
         "server_id": "2147483647", "gtid_strict_mode": "OFF", "replicate_wild_ignore_table": "ddbnode.%",
     ]
     static let dropAccountSQL: String = "DROP USER IF EXISTS \(user)"
-    private static let user: String = "import_reverse"
+    private static let user: String = TargetCluster.reverseUser
 
     private let cluster: TargetCluster
     private let source: BlockingConnection
     private let target: BlockingConnection
     private let address: NodeAddress
     private let password: String
+    /// What the operator must know about the source's own replicas.
+    let notes: [String]
 
-    init(_ cluster: TargetCluster, _ source: BlockingConnection, _ record: ImportRecord) throws(OperationFailure) {
+    init(_ cluster: TargetCluster, _ source: BlockingConnection, _ record: ImportRecord, accepted: [String])
+        throws(OperationFailure)
+    {
         guard source.isMariaDB else { throw OperationFailure("MySQL cannot follow the cluster; leave out --reverse") }
         guard try source.rows("SHOW ALL SLAVES STATUS").isEmpty else {
             throw OperationFailure(
@@ -37,6 +41,21 @@ struct ReverseReplication {
             throw OperationFailure(
                 "the source would skip some of the cluster's writes; clear its \(names), or leave out --reverse")
         }
+        if record.connection.hasLateEndOfTime, !source.hasLateEndOfTime,
+            let table = try Table.all(on: source).first(where: { !$0.period.isEmpty })
+        {
+            throw OperationFailure(
+                "the source's older MariaDB cannot follow the cluster's changes to the system-versioned table \(table.quotedName); leave out --reverse"
+            )
+        }
+        let variables: [String: String] = try source.variables()
+        let replicas: (effect: String, fix: String)? = Self.effectOnReplicas(of: source, variables)
+        if let replicas, variables["log_slave_updates"] != "ON", !accepted.contains("replicas") {
+            throw OperationFailure(
+                "\(replicas.effect); add log_slave_updates to its my.cnf, leave out --reverse, or add --accept replicas"
+            )
+        }
+        notes = replicas.map { ["From now on, \($0.effect). \($0.fix)"] } ?? []
         guard let address = cluster.settings.mysqlAddress else {
             throw OperationFailure("the source needs a MySQL port to follow; set mysql.listen on the master")
         }
@@ -49,6 +68,50 @@ struct ReverseReplication {
         target = record.connection
         self.address = address
         self.password = cluster.settings.hasAccounts ? "DDb-0_" + password : ""
+    }
+
+    /// Returns nil if the source has no replica, or does not reveal that.
+    static func effectOnReplicas(of source: BlockingConnection, _ variables: [String: String]) -> (
+        effect: String, fix: String
+    )? {
+        guard let hosts = try? source.textRows("SHOW SLAVE HOSTS"), !hosts.isEmpty else { return nil }
+        let replicas: String = "the source's replicas (\(hosts.map { "\($0[1]):\($0[2])" }.joined(separator: ", ")))"
+        guard variables["log_slave_updates"] == "ON" else {
+            return (
+                "\(replicas) lack the cluster's writes, because the source does not log them",
+                "Add log_slave_updates to the source's my.cnf before the cutover, or rebuild them after a revert."
+            )
+        }
+        return (
+            "\(replicas) receive the cluster's GTIDs, which may be lower than theirs",
+            "Run SET GLOBAL gtid_strict_mode = OFF on them, and then START SLAVE."
+        )
+    }
+
+    /// Objects that clients have created on the cluster can have a definer that the source lacks, such as the account that
+    /// all clients share. These statements change nothing on the cluster, and create it as a locked account on the source.
+    static func shareDefiners(with source: BlockingConnection, from target: BlockingConnection) throws(OperationFailure)
+        -> [String]
+    {
+        let views: [String: String] = [
+            "TRIGGERS": "TRIGGER_SCHEMA", "EVENTS": "EVENT_SCHEMA", "ROUTINES": "ROUTINE_SCHEMA",
+            "VIEWS": "TABLE_SCHEMA",
+        ]
+        let definers: [String] = try target.textColumn(
+            views.map { "SELECT DEFINER FROM information_schema.\($0) WHERE \(Table.isImported($1))" }.joined(
+                separator: " UNION "))
+        let missing: Set<String> = Set(definers).subtracting(try Account.list(on: source).map(\.plainName))
+        var notes: [String] = []
+        for var account in try Account.list(on: target) where missing.contains(account.plainName) {
+            try account.read(from: target)
+            try target.run("CREATE USER IF NOT EXISTS \(account.quotedName) ACCOUNT LOCK")
+            // A grant on a table that the source lacks would stop its replication.
+            for grant in account.grants where grant.isBroad { try target.run(grant.grantSQL(to: account.quotedName)) }
+            notes.append(
+                "The source got the locked account \(account.quotedName) with its privileges on databases, because it is the definer of new objects."
+            )
+        }
+        return notes
     }
 
     private static func assignment(_ name: String, _ value: String) -> String {

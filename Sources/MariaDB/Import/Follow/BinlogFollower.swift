@@ -1,6 +1,5 @@
-import BinlogFormat
+import AdminAPI
 import BlockingClient
-import Digests
 import Glibc
 
 /// Applies the source's transactions to the master's database. Several commit as one, together with the position after
@@ -10,16 +9,16 @@ import Glibc
 final class BinlogFollower {
     private static let batchBytesMax: Int = 1 << 20
     private static let batchAgeMax: Duration = .milliseconds(50)
-    private static let heartbeatNanoseconds: Int = 20_000_000
-    private static let purgedErrorNumber: UInt32 = 1236
+    private static let accountsInterval: Duration = .seconds(1)
 
+    let stale: StaleObjects
     private let cluster: TargetCluster
     private let record: ImportRecord
-    private let stream: BlockingConnection
-    private let packetBytesMax: Int
+    private let source: BlockingConnection
     /// The source's clock minus this machine's, in seconds.
     private let clockOffset: Int
-    private var translator: BinlogTranslator
+    private var binlog: SourceBinlog
+    private var rows: RowApplier
     private var format: [UInt8] = []
     /// The steps of complete transactions, and those of the transaction that is being read. None has been sent yet.
     private var batch: [BinlogTranslator.Step] = [], current: [BinlogTranslator.Step] = []
@@ -28,8 +27,15 @@ final class BinlogFollower {
     private var notes: Set<String> = []
     private var isTransactionOpen: Bool = false
     private var lastCommit: ContinuousClock.Instant = .now
+    /// An earlier follower may have seen a change that it did not copy.
+    private var areAccountsStale: Bool = true
+    /// A refused grant may need an object that is still to come.
+    private var hasRefusedGrants: Bool = false
+    private var lastAccountCopy: ContinuousClock.Instant?
     /// Nil until the first transaction or heartbeat.
     private(set) var lagMs: Int?
+    /// What has been followed since the owner last reset this.
+    var changes: SourceBinlog.Changes = SourceBinlog.Changes()
 
     init(_ cluster: TargetCluster, _ record: ImportRecord) throws(OperationFailure) {
         guard let position = SourcePosition(record[.position]) else {
@@ -37,16 +43,12 @@ final class BinlogFollower {
         }
         self.cluster = cluster
         self.record = record
+        stale = try StaleObjects(cluster, record)
         batchEnd = (position, UInt32(record[.fileCreated]))
-        translator = BinlogTranslator(at: position, fileCreated: batchEnd.fileCreated) { Digests.crc32($0, $1) }
-        packetBytesMax = Int(try record.connection.textValue("SELECT @@max_allowed_packet")) ?? 0
-        stream = try record.source(cluster).connect(timeoutSeconds: 15)
-        clockOffset = (Int(try stream.textValue("SELECT UNIX_TIMESTAMP()")) ?? 0) - time(nil)
-        try stream.run(
-            "SET @master_binlog_checksum=@@GLOBAL.binlog_checksum, @mariadb_slave_capability=4, @master_heartbeat_period=\(Self.heartbeatNanoseconds)"
-        )
-        // The source disconnects a replica when another with the same ID connects.
-        try stream.requestBinlog(file: position.file, offset: position.offset, serverID: .random(in: 1 << 31 ... .max))
+        source = try record.source(cluster).connect()
+        rows = try RowApplier(target: record.connection, source: source)
+        clockOffset = (Int(try source.textValue("SELECT UNIX_TIMESTAMP()")) ?? 0) - time(nil)
+        binlog = try SourceBinlog(record.source(cluster), at: position, fileCreated: batchEnd.fileCreated)
     }
 
     /// Applies at least until the deadline or the position, and returns between transactions with everything committed.
@@ -56,32 +58,47 @@ final class BinlogFollower {
         -> Bool
     {
         let deadline = ContinuousClock.now + duration
-        var hasArrived: Bool { goal.map { translator.position >= $0 } ?? false }
-        while translator.isInTransaction || !hasArrived && ContinuousClock.now < deadline {
-            for step in try translator.translate(nextEvent()) { try perform(step) }
+        var hasArrived: Bool { goal.map { binlog.translator.position >= $0 } ?? false }
+        while binlog.translator.isInTransaction || !hasArrived && ContinuousClock.now < deadline {
+            for step in try binlog.nextSteps() { try perform(step) }
         }
         try commit()
+        try stale.followerReached(batchEnd.position)
+        let isDue: Bool = hasArrived || lastAccountCopy.map { $0.duration(to: .now) > Self.accountsInterval } ?? true
+        if areAccountsStale, isDue { try copyAccounts() }
         return hasArrived
     }
 
-    private func nextEvent() throws(OperationFailure) -> [UInt8] {
-        do throws(OperationFailure) { return try stream.nextEvent() } catch {
-            guard error.number == Self.purgedErrorNumber else { throw error }
-            throw OperationFailure(
-                "the source's binlog is purged or unreadable at \(translator.position) (\(error)); run ddbnode import abort, and start again"
-            )
-        }
+    /// Applies all that the source has now, unless that takes longer.
+    func catchUp(within duration: Duration) throws(OperationFailure) -> Bool {
+        try follow(for: duration, until: SourcePosition(endOf: source))
+    }
+
+    func objectsWereCopied(_ tables: Set<QualifiedName>) {
+        changes.tables.formUnion(tables)
+        changes.hasOtherDDL = true
+        rows.schemaChanged()
+    }
+
+    /// Accounts are copied as the source has them now. Nothing in the binlog depends on their earlier states.
+    private func copyAccounts() throws(OperationFailure) {
+        hasRefusedGrants = try !AccountCopy(cluster, record).run(from: source).isEmpty
+        areAccountsStale = false
+        changes.hasAccounts = true
+        lastAccountCopy = .now
     }
 
     private func perform(_ step: BinlogTranslator.Step) throws(OperationFailure) {
+        if step.isChange { changes.hasAny = true }
         switch step {
         case .format(let event):
             try commit()
             format = event
             try record.connection.run(bytes: binlogStatement(event))
-        case .rows(let events):
+        case .rows(let change):
+            guard !stale.tables.contains(change.table) else { return }
             current.append(step)
-            currentBytes += events.count
+            currentBytes += change.map.count + change.event.count
             guard currentBytes >= Self.batchBytesMax else { return }
             // A large transaction is sent as it arrives. It must be alone, because the source may not complete it.
             try commit()
@@ -89,11 +106,9 @@ final class BinlogFollower {
             current = []
             currentBytes = 0
         case .savepoint: current.append(step)
-        case .definition(let statement):
-            try commit()
-            try DefinitionApplier(cluster: cluster, record: record, format: format).apply(
-                statement, at: batchEnd.position)
-            lastCommit -= Self.batchAgeMax
+        case .definition(let statement): try apply(statement)
+        case .accountsChanged: areAccountsStale = true
+        case .write(let statement): try skip(statement)
         case .leftOut(let note): notes.insert(note)
         case .discard:
             if isTransactionOpen { try record.connection.run("ROLLBACK") }
@@ -101,12 +116,12 @@ final class BinlogFollower {
             currentBytes = 0
             isTransactionOpen = false
         case .boundary:
-            if translator.timestamp > 0 {
-                lagMs = max(0, time(nil) + clockOffset - Int(translator.timestamp) - 1) * 1000
+            if binlog.translator.timestamp > 0 {
+                lagMs = max(0, time(nil) + clockOffset - Int(binlog.translator.timestamp) - 1) * 1000
             }
             batch += current
             batchBytes = batchBytes + currentBytes
-            batchEnd = (translator.position, translator.fileCreated)
+            batchEnd = (binlog.translator.position, binlog.translator.fileCreated)
             current = []
             currentBytes = 0
             if isTransactionOpen || batchBytes >= Self.batchBytesMax
@@ -120,6 +135,30 @@ final class BinlogFollower {
         }
     }
 
+    private func apply(_ statement: SourceStatement) throws(OperationFailure) {
+        try commit()
+        let parsed: ParsedStatement = try ParsedStatement(statement, on: source)
+        changes.tables.formUnion(parsed.tables)
+        changes.hasOtherDDL = changes.hasOtherDDL || parsed.tables.isEmpty
+        // The creator of a routine gets privileges on it.
+        areAccountsStale = areAccountsStale || hasRefusedGrants || parsed.tables.isEmpty
+        try DefinitionApplier(cluster: cluster, record: record, stale: stale, source: source, format: format)
+            .apply(statement, parsed, at: batchEnd.position)
+        rows.schemaChanged()
+        lastCommit -= Self.batchAgeMax
+    }
+
+    /// A write in statement format can be skipped only if its table will be copied again.
+    private func skip(_ statement: SourceStatement) throws(OperationFailure) {
+        let tables: [QualifiedName] = try ParsedStatement(statement, on: source).tables
+        guard tables.isEmpty || !stale.tables.isSuperset(of: tables) else { return }
+        let remedy: String =
+            tables.first.map { "and " + RowApplier.recopyAdvice($0) } ?? "run ddbnode import abort, and start again"
+        throw OperationFailure(
+            "the source's binlog has a write\(tables.first.map { " to " + $0.quoted } ?? "") in statement format after \(batchEnd.position); "
+                + "set binlog_format=ROW in its my.cnf and in every session, reconnect the applications, \(remedy)")
+    }
+
     private func commit() throws(OperationFailure) {
         let position = batchEnd.position.description
         let created = batchEnd.fileCreated.map(String.init) ?? ""
@@ -128,6 +167,8 @@ final class BinlogFollower {
         var changes: [ImportRecord.Key: String] = [.position: position, .fileCreated: created]
         if !notes.isEmpty { changes[.notes] = record.notes(adding: notes.sorted()) }
         try record.commit(changes)
+        // A new follower is often one that repeats a failure.
+        if !batch.isEmpty { rows.separatesTables = false }
         batch = []
         batchBytes = 0
         notes = []
@@ -138,38 +179,11 @@ final class BinlogFollower {
     private func send(_ steps: [BinlogTranslator.Step]) throws(OperationFailure) {
         if !isTransactionOpen { try record.connection.run("START TRANSACTION") }
         isTransactionOpen = true
-        var events: [UInt8] = []
-        for step in steps {
-            if case .rows(let more) = step { events += more }
-            guard case .savepoint(let sql) = step else {
-                if events.count >= packetBytesMax / 4 { try send(events: &events) }
-                continue
-            }
-            try send(events: &events)
-            // The source has quoted the name by its session's sql_mode.
-            let quoting =
-                sql.contains("\"")
-                ? ["SET @mode=@@sql_mode, sql_mode='ANSI_QUOTES'", sql, "SET sql_mode=@mode"] : [sql]
-            for statement in quoting { try record.connection.run(statement) }
-        }
-        try send(events: &events)
-    }
-
-    private func send(events: inout [UInt8]) throws(OperationFailure) {
-        guard !events.isEmpty else { return }
-        let statement = binlogStatement(events)
-        events = []
-        guard statement.count < packetBytesMax else {
-            throw OperationFailure(
-                "a row after \(record[.position]) is too large; raise max_allowed_packet in database.options on all nodes"
-            )
-        }
-        do throws(OperationFailure) { try record.connection.run(bytes: statement) } catch {
-            if error.isTransient { throw error }
-            // The server's message can quote a row.
-            throw OperationFailure(
-                "the source's changes after \(record[.position]) fail on the cluster with error \(error.number); if its disk is not full, a write has "
-                    + "bypassed the source's binlog: run ddbnode import abort, and start again")
+        do throws(OperationFailure) { try rows.send(steps, after: record[.position]) } catch {
+            guard let table = rows.missedTable else { throw error }
+            try record.connection.run("ROLLBACK")
+            try stale.add([table])
+            throw error
         }
     }
 }

@@ -1,15 +1,19 @@
+import AdminAPI
 import BinlogFormat
 import BlockingClient
+import Digests
 
 /// Turns the source's binlog stream into the steps that the cluster applies, and tracks the position. It does no I/O.
 struct BinlogTranslator {
     enum Step: Equatable {
         /// The format description, which the database needs before other events.
         case format([UInt8])
-        /// A table map and one row event, which form a complete statement.
-        case rows([UInt8])
+        case rows(RowChange)
         case savepoint(String)
         case definition(SourceStatement)
+        case accountsChanged
+        /// A write in statement format, which cannot be applied.
+        case write(SourceStatement)
         /// The text describes a change that is not imported.
         case leftOut(String)
         /// The steps since the last boundary are a committed transaction, and `position` is after it.
@@ -18,10 +22,27 @@ struct BinlogTranslator {
         case discard
         /// The source has sent all that it has.
         case idle
+
+        /// Whether it changes something that an import copies.
+        var isChange: Bool {
+            switch self {
+            case .rows, .definition, .accountsChanged, .write: true
+            case .format, .savepoint, .leftOut, .boundary, .discard, .idle: false
+            }
+        }
     }
 
-    private static let rowsFlagsOffset: Int = EventHeader.byteCount + 6
-    private static let statementEndFlag: UInt8 = 1
+    /// These events change nothing. The last three only prepare the statement that follows them.
+    private static let passedTypes: Set<EventType> = [
+        .stop, .annotateRows, .binlogCheckpoint, .gtidList, .startEncryption, .intvar, .rand, .userVar,
+    ]
+    private static let plainTypes: [EventType: EventType] = [
+        .queryCompressed: .query, .writeRowsCompressedV1: .writeRowsV1, .updateRowsCompressedV1: .updateRowsV1,
+        .deleteRowsCompressedV1: .deleteRowsV1,
+    ]
+    private static let commitIDFlag: UInt8 = 2
+    /// The extra flags of a GTID event for the start, the commit and the rollback of an ALTER TABLE.
+    private static let alterPhaseFlags: UInt8 = 2 | 4 | 8
 
     /// The position after the last boundary.
     private(set) var position: SourcePosition
@@ -31,20 +52,21 @@ struct BinlogTranslator {
     private(set) var timestamp: UInt32 = 0
     /// The flags of the transaction that is being read.
     private var groupFlags: UInt8?
+    private var isAlterPhase: Bool = false
     private var tableMaps: [[UInt8]: (event: [UInt8], database: String, table: String)] = [:]
     private var trailerBytes: Int = 0
-    private let checksum: Checksum
 
-    init(at position: SourcePosition, fileCreated: UInt32?, checksum: @escaping Checksum) {
+    init(at position: SourcePosition, fileCreated: UInt32?) {
         self.position = position
         self.fileCreated = fileCreated
-        self.checksum = checksum
     }
 
     var isInTransaction: Bool { groupFlags != nil }
 
+    private var isStandalone: Bool { groupFlags.map { $0 & GTIDEvent.standaloneFlag != 0 } ?? true }
+
     private func hasValidChecksum(_ event: [UInt8]) -> Bool {
-        event.withUnsafeBytes { verifyChecksum(event: $0, checksum) }
+        event.withUnsafeBytes { verifyChecksum(event: $0, Digests.crc32) }
     }
     private var damaged: OperationFailure { .transient("the source's binlog has a damaged event after \(position)") }
 
@@ -72,6 +94,8 @@ struct BinlogTranslator {
                 throw unsupported("an XA transaction", "stop the applications that use XA")
             }
             groupFlags = body[12]
+            isAlterPhase =
+                (body.dropFirst(body[12] & Self.commitIDFlag == 0 ? 13 : 21).first ?? 0) & Self.alterPhaseFlags != 0
             timestamp = header.timestamp
             tableMaps = [:]
             return []
@@ -80,20 +104,44 @@ struct BinlogTranslator {
             guard names.count == 2 else { throw damaged }
             tableMaps[Array(body.prefix(6))] = (event, names[0], names[1])
             return []
-        case _ where header.type.carriesRows: return try rows(event, tableID: Array(body.prefix(6)))
+        case .writeRowsV1, .updateRowsV1, .deleteRowsV1: return try rows(event, tableID: Array(body.prefix(6)))
         case .xid: return boundary(header)
         case .query: return try statement(event, header)
-        case .queryCompressed: throw unsupported("a compressed statement", "set log_bin_compress=OFF")
         case .incident: throw unsupported("a gap", "see the source's error log")
-        case .intvar, .rand, .userVar, .beginLoadQuery: throw statementFormat
-        default: return isInTransaction ? [] : boundary(header)
+        case .beginLoadQuery:
+            throw unsupported("LOAD DATA in statement format", "set binlog_format=ROW in every session")
+        case _ where Self.passedTypes.contains(header.type): return isInTransaction ? [] : boundary(header)
+        default:
+            guard let type = Self.plainTypes[header.type] else {
+                throw unsupported(
+                    "an event of the unknown type \(header.type.rawValue)", "find its origin with mariadb-binlog")
+            }
+            return try translate(inflated(event, body, as: type))
         }
     }
 
-    private var statementFormat: OperationFailure {
-        unsupported(
-            "a write in statement format",
-            "set binlog_format=ROW in its my.cnf and in every session, reconnect the applications")
+    /// Returns the event that the source would have written without `log_bin_compress`.
+    ///
+    /// Source: https://mariadb.com/kb/en/compressing-events-to-reduce-size-of-the-binary-log/
+    private func inflated(_ event: [UInt8], _ body: [UInt8], as type: EventType) throws(OperationFailure) -> [UInt8] {
+        guard body.count > 13 else { throw damaged }
+        let columnCount: Int = body[8] == 0xFC ? Int(body[9]) | Int(body[10]) << 8 : Int(body[8])
+        let start: Int =
+            type == .query
+            ? 13 + (Int(body[11]) | Int(body[12]) << 8) + Int(body[8]) + 1
+            : (body[8] == 0xFC ? 11 : 9) + (columnCount + 7) / 8 * (type == .updateRowsV1 ? 2 : 1)
+        // The first byte has the number of bytes of the plain length, which is big-endian.
+        guard let first = body.dropFirst(start).first, (0x81...0x84).contains(first),
+            case let lengthBytes = Int(first & 7),
+            case let count = body.dropFirst(start + 1).prefix(lengthBytes).reduce(0, { $0 << 8 | Int($1) }),
+            count < 1 << 30,
+            let plain = Digests.inflated(Array(body.dropFirst(start + 1 + lengthBytes)), count: count)
+        else { throw damaged }
+        var result: [UInt8] = event.prefix(EventHeader.byteCount + start) + plain
+        result[4] = type.rawValue
+        result.replaceSubrange(
+            9..<13, with: withUnsafeBytes(of: UInt32(result.count + trailerBytes).littleEndian, Array.init))
+        return trailerBytes == 0 ? result : RowChange.appendingChecksum(to: result)
     }
 
     private mutating func boundary(_ header: EventHeader) -> [Step] {
@@ -137,36 +185,38 @@ struct BinlogTranslator {
         return names
     }
 
-    /// Each row event becomes a statement of its own, so that a statement of any size can be sent in parts.
     private func rows(_ event: [UInt8], tableID: [UInt8]) throws(OperationFailure) -> [Step] {
-        guard let map = tableMaps[tableID], event.count > Self.rowsFlagsOffset + trailerBytes else { throw damaged }
+        guard let map = tableMaps[tableID], event.count > RowChange.flagsOffset + trailerBytes else { throw damaged }
         guard SourceStatement.isImported(database: map.database, table: map.table) else {
             return [.leftOut("Changes to the rows of \(map.database).\(map.table) were left out.")]
         }
-        var ending = Array(event.dropLast(trailerBytes))
-        ending[Self.rowsFlagsOffset] |= Self.statementEndFlag
-        if trailerBytes > 0 {
-            ending += withUnsafeBytes(of: ending.withUnsafeBytes { checksum(0, $0) }.littleEndian, Array.init)
-        }
-        return [.rows(map.event + ending)]
+        let table: QualifiedName = QualifiedName(database: map.database, table: map.table)
+        return [
+            .rows(
+                RowChange(
+                    table: table, map: map.event, event: Array(event.dropLast(trailerBytes)),
+                    hasChecksum: trailerBytes > 0))
+        ]
     }
 
     private mutating func statement(_ event: [UInt8], _ header: EventHeader) throws(OperationFailure) -> [Step] {
-        guard let statement = SourceStatement(event: event, hasChecksum: trailerBytes > 0) else { throw damaged }
+        guard var statement = SourceStatement(event: event, hasChecksum: trailerBytes > 0) else { throw damaged }
+        statement.isIncomplete = isAlterPhase || !isStandalone
         let steps: [Step]
         switch statement.treatment {
         case .commit: return boundary(header)
         case .rollback: return [.discard] + boundary(header)
         case .savepoint: return [.savepoint(statement.text)]
-        case .unsupported: throw statementFormat
+        case .write: steps = [.write(statement)]
         case .ignored: steps = []
         case .leftOut:
             steps = [
                 .leftOut(
-                    "A \(statement.summary) statement about the source's own accounts or system tables was left out.")
+                    "\(statement.summary) statements for the source's system tables were left out.")
             ]
-        case .definition, .account: steps = [.definition(statement)]
+        case .account: steps = [.accountsChanged]
+        case .definition: steps = [.definition(statement)]
         }
-        return steps + (groupFlags.map { $0 & GTIDEvent.standaloneFlag != 0 } ?? true ? boundary(header) : [])
+        return steps + (isStandalone ? boundary(header) : [])
     }
 }

@@ -1,104 +1,89 @@
+import AdminAPI
 import BinlogFormat
 import BlockingClient
-import ClusterModel
 import Digests
+import StatementGate
 
-/// Applies the source's DDL exactly once, although it cannot commit together with the position.
+/// Gives the source's DDL the outcome on the cluster that it had on the source.
 ///
-/// The record first gets a fingerprint of the tables that the statement names. After a crash, a changed fingerprint
-/// shows that the statement has run. Otherwise it runs again: nothing has been applied after it, so it has the same
-/// effect, or fails because its effect exists.
+/// A statement runs only where both servers treat it alike: on programs, and on InnoDB tables if it is deterministic. Its objects are copied
+/// again in every other case, and if it fails, or may have run before a failover.
 struct DefinitionApplier {
-    /// An object exists already, or is gone already.
-    private static let repetitionErrors: Set<UInt32> = [
-        1007, 1008, 1050, 1051, 1304, 1305, 1359, 1360, 1537, 1539, 4091, 4092,
-    ]
-
-    /// An event or a view is missing. The copy leaves out views that cannot be created, and the cluster drops an event
-    /// that has expired.
-    private static let absenceErrors: Set<UInt32> = [1539, 4092]
-
     let cluster: TargetCluster
     let record: ImportRecord
+    let stale: StaleObjects
+    let source: BlockingConnection
     let format: [UInt8]
 
-    func apply(_ statement: SourceStatement, at position: SourcePosition) throws(OperationFailure) {
-        guard statement.treatment != .account else { return try applyToAccounts(statement) }
-        let earlier = record.list(.pendingStatement)
-        let fingerprint = try fingerprint(of: statement)
+    func apply(_ statement: SourceStatement, _ parsed: ParsedStatement, at position: SourcePosition)
+        throws(OperationFailure)
+    {
         // One transaction can have several statements, which their headers tell apart.
-        let key = "\(position) \(Digests.hex(Array(statement.event.prefix(EventHeader.byteCount))))"
-        let isRepeated = earlier.first == key
-        if !isRepeated { try record.commit([.pendingStatement: ImportRecord.encode([key, fingerprint])]) }
-        if !isRepeated || earlier.last == fingerprint {
-            let harmless = isRepeated ? Self.repetitionErrors : Self.absenceErrors
-            do throws(OperationFailure) { try run(statement) } catch  where !harmless.contains(error.number) {
-                if error.isTransient { throw error }
-                // The statement has certainly not run, so its next attempt must fail in the same way.
-                if !isRepeated { try record.commit([.pendingStatement: ""]) }
-                throw OperationFailure(
-                    "the source's \(statement.summary) statement after \(position) fails on the cluster with error \(error.number)"
-                )
-            } catch {}
+        let key: String = "\(position) \(Digests.hex(Array(statement.event.prefix(EventHeader.byteCount))))"
+        let mayHaveRun: Bool = record.list(.pendingStatement).first == key
+        // The time zone tables have the same engine on both sides, and only mariadb-tzinfo-to-sql changes them.
+        let tables: [QualifiedName] = parsed.tables.filter { !Table.systemDatabases.contains($0.database) }
+        if !tables.isEmpty {
+            guard !mayHaveRun, !statement.isIncomplete, statement.isDeterministic,
+                try isRepeatable(parsed, tables, at: position)
+            else {
+                return try stale.add(tables)
+            }
         }
-        guard statement.mayChooseEngine else { return }
-        for table in try Table.all(on: record.connection) where !table.isTransactional {
-            try record.connection.run("ALTER TABLE \(table.quotedName) ENGINE=InnoDB")
+        try record.commit([.pendingStatement: ImportRecord.encode([key])])
+        do throws(OperationFailure) { try run(statement) } catch {
+            if error.isTransient { throw error }
+            try stale.add(tables)
+            guard !tables.isEmpty else { return }
+            let names: String = tables.map(\.quoted).joined(separator: ", ")
             try record.commit([
                 .notes: record.notes(adding: [
-                    "The table \(table.quotedName) was converted from \(table.engine) to InnoDB."
+                    "\(names) had to be copied again, because \(statement.summary) failed on \(error)."
                 ])
             ])
         }
     }
 
+    private func isRepeatable(_ parsed: ParsedStatement, _ tables: [QualifiedName], at position: SourcePosition)
+        throws(OperationFailure) -> Bool
+    {
+        guard !stale.isAffected(by: parsed, at: position) else { return false }
+        // Only InnoDB lets foreign keys follow a parent that is renamed.
+        let renamesParent: Bool =
+            parsed.words.verb == "rename" ? try stale.withChildren(Set(tables)).count > Set(tables).count : false
+        guard renamesParent || ["create", "alter"].contains(parsed.words.verb) else { return true }
+        let choosesEngine: Bool =
+            parsed.words.verb == "alter"
+            ? parsed.words.mentions { $0 == "engine" }
+            : parsed.words.mentions { $0 == "heap" || Conversion.isConverted(engine: $0) }
+        guard !choosesEngine else { return false }
+        // The binlog has neither the session's default engine nor that of an altered table.
+        var engines: Set<String> = []
+        for table in tables {
+            engines.formUnion(
+                try source.textColumn("SELECT ENGINE FROM information_schema.TABLES WHERE \(table.catalogCondition)"))
+        }
+        return engines == ["InnoDB"]
+    }
+
     /// The event sets the session's variables, so each statement gets a new connection.
     private func run(_ statement: SourceStatement) throws(OperationFailure) {
-        let connection = try cluster.connect(.definitions)
-        try connection.run("SET SESSION system_versioning_alter_history=KEEP")
-        for event in [format, statement.event] { try connection.run(bytes: binlogStatement(event)) }
-    }
-
-    /// Repeating such a statement changes nothing. It can fail because the copy left its account out, which must not
-    /// stop the import.
-    private func applyToAccounts(_ statement: SourceStatement) throws(OperationFailure) {
-        var reason = record.list(.existing).first { statement.names(account: String($0.trimmingPrefix("account "))) }
-            .map {
-                "it names the cluster's own \($0)"
-            }
-        if reason == nil {
-            let connection = try cluster.connectForAccounts(creatingOn: record.connection)
-            // The default database may have been dropped, and then the statement does not need it.
-            try? connection.run("USE \(Quoting.identifier(statement.query.database))")
-            try connection.run(
-                "SET SESSION sql_mode='\((["NO_AUTO_CREATE_USER"] + statement.quotingModes).joined(separator: ","))'")
-            do throws(OperationFailure) { try connection.run(statement.text) } catch {
-                if error.isTransient { throw error }
-                reason = "the cluster refuses it with error \(error.number), or had run it before a failover"
-            }
-        }
-        guard let reason else { return }
-        try record.commit([.notes: record.notes(adding: ["A \(statement.summary) statement was left out: \(reason)."])])
-    }
-
-    private func fingerprint(of statement: SourceStatement) throws(OperationFailure) -> String {
-        let target = record.connection
-        let text = statement.text.lowercased().replacing("``", with: "`")
-        let tables = try target.textRows(
-            "SELECT TABLE_SCHEMA, TABLE_NAME FROM information_schema.TABLES WHERE \(Table.isImported("TABLE_SCHEMA")) AND TABLE_TYPE <> 'VIEW'"
+        let connection: BlockingConnection = try cluster.connect(.definitions)
+        let variables: [String: String] = try source.variables()
+        try connection.adoptDDLDefaults(from: variables)
+        try connection.run(
+            "SET SESSION sql_mode='\(statement.mayNameDirectory ? "NO_DIR_IN_CREATE" : "")', explicit_defaults_for_timestamp=\(variables["explicit_defaults_for_timestamp"] == "ON")"
         )
-        var parts: [String] = []
-        // A statement in another character set may name any table.
-        for row in tables where text.contains(row[1].lowercased()) || text.contains("\u{FFFD}") {
-            let name = row.map(Quoting.identifier).joined(separator: ".")
-            // A neighbouring release may compare this fingerprint after a failover, and computes it from text.
-            let created: DDLText = DDLText(try target.rows("SHOW CREATE TABLE \(name)").first, column: 1)
-            let definition: String = String(decoding: Definition.withoutCounter(created), as: UTF8.self)
-            parts.append(
-                name + definition
-                    + (statement.maySwapTables ? try target.textRows("CHECKSUM TABLE \(name)").first?.last ?? "" : ""))
+        // A BINLOG statement takes all of the event's context but this.
+        let query: QueryEvent = statement.query
+        if let client = query.clientCollationID, let literals = query.connectionCollationID,
+            let server = query.serverCollationID
+        {
+            try connection.run(
+                "SET SESSION character_set_client=\(client), collation_connection=\(literals), collation_server=\(server)"
+            )
         }
-        return Digests.hex(Digests.sha256(Array(parts.sorted().joined(separator: "\n").utf8)))
+        for event in [format, statement.event] { try connection.run(bytes: binlogStatement(event)) }
     }
 }
 

@@ -1,3 +1,4 @@
+import AdminAPI
 import BinlogFormat
 import BlockingClient
 import ClusterModel
@@ -7,23 +8,23 @@ import StatementGate
 struct SourceStatement: Equatable {
     enum Treatment: Equatable {
         case commit, rollback, savepoint
-        /// The statement changes a schema or an account, and runs outside any transaction.
-        case definition, account
+        /// The statement changes a schema, and runs outside any transaction.
+        case definition
+        /// The statement may have changed accounts, which are then copied again.
+        case account
         /// The statement changes no data.
         case ignored
-        /// The statement concerns the source's system tables or its own accounts.
+        /// The statement concerns one of the source's system tables.
         case leftOut
         /// The statement changes rows, or belongs to an XA transaction.
-        case unsupported
+        case write
     }
-
-    private static let installationUsers: Set<String> = ["root", "mysql", "mariadb.sys", "debian-sys-maint"]
-    private static let localHosts: Set<String> = ["localhost", "127.0.0.1", "::1"]
-    private static let convertedEngines: Set<String> = Set(
-        Definition.convertedEngines.map { $0.lowercased() } + ["heap"])
 
     let event: [UInt8]
     let query: QueryEvent
+    /// Whether its text does not tell its outcome. The server prints the definition of a CREATE TABLE … SELECT with losses,
+    /// and `binlog_alter_two_phase` logs an ALTER TABLE before it has succeeded.
+    var isIncomplete: Bool = false
     private let mode: LexicalMode
     private let statement: LoggedStatement
 
@@ -38,18 +39,18 @@ struct SourceStatement: Equatable {
 
     static func == (left: SourceStatement, right: SourceStatement) -> Bool { left.event == right.event }
 
-    /// The flags of the session's `sql_mode` that change how the text is read.
-    var quotingModes: [String] {
-        (mode.ansiQuotes ? ["ANSI_QUOTES"] : []) + (mode.noBackslashEscapes ? ["NO_BACKSLASH_ESCAPES"] : [])
-    }
-
     var text: String { String(decoding: query.sql, as: UTF8.self) }
     var summary: String { statement.summary }
-    /// Whether only the rows of its tables show whether the statement has run.
-    var maySwapTables: Bool { statement.maySwapTables }
+    var mayNameDirectory: Bool { !statement.objects.isEmpty }
 
-    var mayChooseEngine: Bool {
-        statement.mentions { $0 == "table" } && statement.mentions(where: Self.convertedEngines.contains)
+    /// Whether the gate finds nothing in it that two servers could evaluate differently, such as a default of UUID().
+    var isDeterministic: Bool {
+        guard
+            let found = try? query.sql.withUnsafeBytes({ classify($0, mode: mode, prepared: PreparedStatements()) })
+                .get().determinism
+        else { return false }
+        return found.nondeterminismReasons.isEmpty
+            && !found.tablePreconditions.contains { [.isEmpty, .hasStableRowOrder].contains($0.requirement) }
     }
 
     var treatment: Treatment {
@@ -57,17 +58,12 @@ struct SourceStatement: Equatable {
         case .commit: .commit
         case .rollback: .rollback
         case .savepoint: .savepoint
+        case .maintenance where statement.verb == "flush" && statement.mentions { $0 == "privileges" }: .account
         case .begin, .maintenance, .temporaryTable: .ignored
-        case .accounts: namesReservedAccount ? .leftOut : .account
-        case .definition: changesSystemTable ? .leftOut : .definition
-        case .other: .unsupported
-        }
-    }
-
-    /// - Parameter account: the quoted name of an account, with its host.
-    func names(account: String) -> Bool {
-        statement.accounts.contains {
-            Quoting.identifier($0.user) + "@" + Quoting.identifier($0.host ?? "%") == account
+        case .accounts: .account
+        case .definition: Self.areLeftOut(statement.effect.objects) ? .leftOut : .definition
+        // Amazon RDS writes its heartbeat as a statement, whatever the binlog's format is.
+        case .other: Self.areLeftOut(statement.writtenTable.map { [$0] } ?? []) ? .leftOut : .write
         }
     }
 
@@ -75,18 +71,29 @@ struct SourceStatement: Equatable {
         !Table.systemDatabases.contains(database) || database == "mysql" && table.hasPrefix("time_zone")
     }
 
-    private var namesReservedAccount: Bool {
-        statement.mentions { $0.hasPrefix("ddbnode_") || $0 == "current_user" }
-            || statement.accounts.contains {
-                Self.installationUsers.contains($0.user.lowercased())
-                    && Self.localHosts.contains($0.host?.lowercased() ?? "")
-            }
+    private static func areLeftOut(_ objects: [LoggedStatement.Object]) -> Bool {
+        !objects.isEmpty && !objects.contains { isImported(database: $0.database, table: $0.table ?? "") }
     }
+}
 
-    private var changesSystemTable: Bool {
-        guard statement.verb != "rename", let object = statement.objects.first, let table = object.table else {
-            return false
+/// A source's statement with its names in UTF-8, and in the case in which the server stores them.
+struct ParsedStatement {
+    let words: LoggedStatement
+    /// The tables, sequences or renamed views that it changes.
+    let tables: [QualifiedName]
+
+    /// - Parameter server: either side, because both have the same `lower_case_table_names`.
+    init(_ statement: SourceStatement, on server: BlockingConnection) throws(OperationFailure) {
+        words = try LoggedStatement(statement.query) { sql, collation throws(OperationFailure) in
+            try server.transcoded(sql, collationID: collation)
         }
-        return !Self.isImported(database: object.database, table: table)
+        let keepsCase: Bool = try server.textValue("SELECT @@lower_case_table_names") == "0"
+        tables = (words.writtenTable.map { [$0] } ?? words.effect.objects).compactMap { object in
+            object.table.map {
+                QualifiedName(
+                    database: keepsCase ? object.database : object.database.lowercased(),
+                    table: keepsCase ? $0 : $0.lowercased())
+            }
+        }
     }
 }

@@ -25,7 +25,6 @@ package struct MariaDBPrograms: Sendable {
     package func dump() throws(MariaDBServerError) -> String { try tool("mariadb-dump", "mysqldump") }
     func client() throws(MariaDBServerError) -> String { try tool("mariadb", "mysql") }
     package func upgrade() throws(MariaDBServerError) -> String { try tool("mariadb-upgrade") }
-    package func binlog() throws(MariaDBServerError) -> String { try tool("mariadb-binlog") }
 
     /// Returns the server's version, such as `10.11.19-MariaDB-0+deb12u1`, or nil if it does not run.
     package func serverVersion() -> String? {

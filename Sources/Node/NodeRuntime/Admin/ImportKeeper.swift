@@ -78,7 +78,7 @@ import SystemIO
     func perform(_ action: ImportAction, _ message: String, done: @escaping AdminHandler.Done) throws(ReplyError) {
         guard context.database.isPrivate else { throw ReplyError(.badRequest, "an import needs a master with a private database") }
         guard duty() == .master else { throw ReplyError(.notMaster, "only a master that accepts writes runs an import") }
-        guard let request = ImportRequest(action, message: message) else { throw ReplyError(.badRequest, "the request names no source") }
+        guard let request = ImportRequest(action, message: message) else { throw ReplyError(.badRequest, "the request names no source or table") }
         if worker == nil { try startWorker() }
         requestCount = requestCount + 1
         lastRequestMs = EventLoop.nowMs()

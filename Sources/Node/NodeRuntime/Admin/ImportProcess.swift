@@ -4,7 +4,7 @@ import SystemIO
 
 /// A running import worker, which is a second process of this program.
 @LoopActor final class ImportProcess {
-    private nonisolated static let pipeBytes: Int32 = 1 << 16
+    private nonisolated static let pipeBytes: Int32 = 1 << 20
 
     private let input: PipeEnd
 

@@ -1,3 +1,4 @@
+import AdminAPI
 import ClusterModel
 import Consensus
 import DataDirectory
@@ -285,11 +286,19 @@ extension DatabaseSupervisor: ClusterSettingsDelegate {
     }
 
     /// Gives all sessions the current global values. A session on a slave would otherwise read and write under different ones.
+    ///
+    /// No application writes while an import runs, so the source's `sql_mode` need not wait for a restart.
     func reloadDefaults(_ done: @escaping @LoopActor () -> Void) {
-        node.clients.reloadDefaults { [self] _ in
+        node.clients.reloadDefaults(allowsNewParsing: node.importKeeper.phase.refusesWrites) { [self] _ in
             renewClientConnections()
             done()
         }
+    }
+
+    /// A slave can receive an import's settings before it has read the phase.
+    func importPhaseChanged() {
+        guard settingsDuty != .none else { return }
+        node.clients.reloadDefaults(allowsNewParsing: true) { [self] hasChanged in if hasChanged { renewClientConnections() } }
     }
 
     func settingsChanged() { reloadDefaults { [self] in node.clients.broadcast { $0.globalsChanged() } } }

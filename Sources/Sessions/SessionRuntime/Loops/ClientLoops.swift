@@ -146,10 +146,12 @@ import Telemetry
     package var defaultsProblem: String? { defaults.healthProblem }
 
     /// Reloads the defaults after a client changed global variables. `done` receives whether the defaults for new connections changed.
-    package func reloadDefaults(_ done: @escaping @LoopActor (Bool) -> Void) {
+    ///
+    /// - Parameter allowsNewParsing: whether a `sql_mode` that changes how SQL is parsed applies at once.
+    package func reloadDefaults(allowsNewParsing: Bool, _ done: @escaping @LoopActor (Bool) -> Void) {
         let old = defaults
         loadDefaults { [self] error in
-            if error == nil { defaults = old.updated(by: defaults) }
+            if error == nil, !allowsNewParsing { defaults = old.updated(by: defaults) }
             done(defaults != old)
         }
     }

@@ -30,19 +30,11 @@ package struct LoggedStatement: Sendable {
         package var objects: [Object]
     }
 
-    package struct Account: Equatable, Sendable {
-        package let user: String
-        /// Nil for a role, and for an account whose host is left out.
-        package let host: String?
-    }
-
     private static let definitionVerbs: Set<String> = ["create", "alter", "drop", "rename", "truncate"]
     private static let partitionMaintenanceVerbs: Set<String> = ["analyze", "optimize", "repair", "check"]
-    private static let wordsBeforeAccount: Set<String> = ["to", "from", "user", "for", "exists"]
+    private static let wordsBeforeWrittenTable: Set<String> = ["low_priority", "high_priority", "delayed", "quick", "ignore", "into", "from"]
 
     private var tokens: TokenBuffer = TokenBuffer()
-    /// The text of each `@host`, by its token's index.
-    private var hosts: [Int: String] = [:]
     /// The index of the verb, which follows any SET STATEMENT … FOR.
     private var start: Int = 0
     private let defaultDatabase: String
@@ -53,7 +45,6 @@ package struct LoggedStatement: Sendable {
         sql.withUnsafeBytes { text in
             var lexer: Lexer = Lexer(text, mode: mode, assumedVersion: nil)
             while let token = try? lexer.next(), token.kind != .end {
-                if token.kind == .userVariable { hosts[tokens.elements.count] = Self.text(lexer.decoded(token)) }
                 tokens.append(token, lexer)
             }
         }
@@ -136,24 +127,25 @@ package struct LoggedStatement: Sendable {
         return objects
     }
 
-    /// Every name that has a host, or stands where an account can. Some of the latter are not accounts.
-    package var accounts: [Account] {
-        tokens.indices.dropFirst().compactMap { index in
-            let token: TokenBuffer.BufferedToken = tokens.elements[index]
-            let followsKeyword: Bool = Self.wordsBeforeAccount.contains(tokens.word(index - 1)) || tokens.isCharacter(index - 1, ",")
-            guard token.isName || token.kind == .string, followsKeyword || hosts[index + 1] != nil else { return nil }
-            return Account(user: Self.text(token.content), host: hosts[index + 1])
-        }
+    /// The table that an INSERT, REPLACE, UPDATE or DELETE changes, if its form allows only one.
+    package var writtenTable: Object? {
+        var index: Int = start + 1
+        while Self.wordsBeforeWrittenTable.contains(tokens.word(index)) { index += 1 }
+        guard let name = tokens.tableName(at: index) else { return nil }
+        let next: String = tokens.word(name.next)
+        let isSingle: Bool =
+            switch verb {
+            case "insert", "replace": true
+            case "update": next == "set"
+            case "delete": tokens.word(index - 1) == "from" && (name.next == tokens.elements.count || ["where", "order", "limit"].contains(next))
+            default: false
+            }
+        return isSingle ? Object(database: name.database.map(Self.text) ?? defaultDatabase, table: Self.text(name.table)) : nil
     }
 
     /// Whether any word, quoted name or string satisfies the condition, which receives it in lower case.
     package func mentions(where condition: (String) -> Bool) -> Bool {
         tokens.elements.contains { ($0.isName || $0.kind == .string) && condition(Self.text($0.content.map(lowercased))) }
-    }
-
-    /// Whether the statement can exchange two tables of the same definition.
-    package var maySwapTables: Bool {
-        tokens.indices.contains { verb == "rename" && tokens.isCharacter($0, ",") || tokens.word($0) == "exchange" }
     }
 
     /// The index of the word that names the type of the object, such as TABLE.
@@ -164,12 +156,13 @@ package struct LoggedStatement: Sendable {
         return index
     }
 
+    /// Such a command stands alone, directly after the table's name.
     private var maintainsPartition: Bool {
-        verb == "alter" && tokens.word(objectIndex) == "table"
-            && tokens.indices.contains {
-                Self.partitionMaintenanceVerbs.contains(tokens.word($0)) && tokens.word($0 + 1) == "partition"
-                    && tokens.word($0 + 2) != "by" && !tokens.isCharacter($0 - 1, ".")
-            }
+        guard verb == "alter", tokens.word(objectIndex) == "table" else { return false }
+        let name: Int = objectIndex + (tokens.hasWords("if", "exists", at: objectIndex + 1) ? 3 : 1)
+        guard var index = tokens.tableName(at: tokens.isCharacter(name, ".") ? name + 1 : name)?.next else { return false }
+        index += ["wait": 2, "nowait": 1][tokens.word(index)] ?? 0
+        return Self.partitionMaintenanceVerbs.contains(tokens.word(index)) && tokens.word(index + 1) == "partition"
     }
 
     private static func text(_ bytes: [UInt8]) -> String { String(decoding: bytes, as: UTF8.self) }

@@ -1,14 +1,16 @@
 import BinlogFormat
-import BlockingClient
+package import BlockingClient
 import Digests
 
 /// Splits bytes into events, which may span several calls, and verifies their checksums.
-struct EventSplitter {
+package struct EventSplitter {
     private var rest: [UInt8] = []
+
+    package init() {}
 
     var isBetweenEvents: Bool { rest.isEmpty }
 
-    mutating func feed(_ bytes: [UInt8], _ body: (UnsafeRawBufferPointer) throws(OperationFailure) -> Void)
+    package mutating func feed(_ bytes: [UInt8], _ body: (UnsafeRawBufferPointer) throws(OperationFailure) -> Void)
         throws(OperationFailure)
     {
         if rest.isEmpty { rest = bytes } else { rest += bytes }

@@ -1,8 +1,8 @@
 package import AdminAPI
-package import BinlogFormat
+import BinlogFormat
 package import BlockingClient
 import ClusterModel
-package import StatementGate
+import StatementGate
 
 /// Finds changes in the archive.
 package struct LogSearch {
@@ -147,17 +147,5 @@ package struct LogSearch {
         }
         let effect: LoggedStatement.Effect = statement.effect
         return Change(tables: effect.objects.map { "\($0.database).\($0.table ?? "*")" }, kinds: effect.verbs)
-    }
-}
-
-extension LoggedStatement {
-    package init(_ query: QueryEvent, transcode: ([UInt8], UInt16) throws(OperationFailure) -> [UInt8])
-        throws(OperationFailure)
-    {
-        var sql: [UInt8] = query.sql
-        if let collation = query.clientCollationID, sql.contains(where: { $0 >= 0x80 }) {
-            sql = try transcode(sql, collation)
-        }
-        self.init(sql, database: query.database, mode: LexicalMode(sqlModeBits: query.sqlMode, clientCollationID: nil))
     }
 }

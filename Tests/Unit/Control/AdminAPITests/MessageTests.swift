@@ -17,7 +17,7 @@ struct MessageTests {
         let login = "61646472657373,683a31/75736572,75/70617373776f7264,6120622f2cc3a4"
         let requests: [(ImportRequest, String)] = [
             (.check(source), login), (.start(source), login), (.status, ""), (.abort, ""), (.revert, ""),
-            (.cutover(reverse: true), "72657665727365,74727565"), (.finish(force: false), "666f726365,66616c7365"),
+            (.cutover(CutoverOptions(reverse: true)), "72657665727365,74727565"), (.finish(force: false), "666f726365,66616c7365"),
         ]
         for (request, message) in requests {
             #expect(ImportRequest(request.action, message: message) == request)
@@ -26,6 +26,22 @@ struct MessageTests {
             #expect(ImportWorkerRequest(line: numbered.line) == numbered)
         }
         #expect(ImportRequest(.start, message: "") == nil)
+    }
+
+    @Test func `newer requests and differences survive their encoding`() {
+        var source = ImportSource(address: NodeAddress(host: "h", port: 1), user: "u", password: "")
+        source.trustedCAs = "-----BEGIN\n"
+        let requests: [ImportRequest] = [
+            .start(source), .verify(id: "c1", accepted: ["a.b:c,d", "é"]), .recopy(QualifiedName(database: "a", table: "b.c")),
+            .cutover(CutoverOptions(reverse: false, accepted: ["x"], waitsForReadOnly: true)),
+        ]
+        for request in requests {
+            let numbered = ImportWorkerRequest(number: 7, request)
+            #expect(ImportWorkerRequest(line: numbered.line) == numbered)
+        }
+        var report = ImportReport()
+        report.differences = [ImportDifference("a", source: "1", cluster: ""), ImportDifference("b", source: "", cluster: "2")]
+        #expect(ImportReport(rows: report.rows) == report)
     }
 
     @Test func `an import's report keeps its released fields`() {

@@ -35,10 +35,18 @@ struct ImportMachineTests {
         #expect(machine.nextStep == .loadRecord)
         machine.recordChanged(reverted)
         #expect(machine.nextStep == .restoreSource)
+        for phase in [ImportPhase.following, .copied] {
+            var incomplete = record(phase)
+            incomplete.isCopyIncomplete = true
+            machine.recordChanged(incomplete)
+            #expect(machine.nextStep == .completeCopy && machine.report.isCopyIncomplete)
+        }
     }
 
     private static let acceptingPhases: [(ImportRequest, [ImportPhase])] = [
-        (.cutover(reverse: false), [.following, .copied]),
+        (.cutover(CutoverOptions(reverse: false)), [.following, .copied]),
+        (.verify(id: "c", accepted: []), [.following, .copied]),
+        (.recopy(QualifiedName(database: "d", table: "t")), [.following, .copied]),
         (.abort, [.copying, .following, .copied, .cuttingOver, .reverted, .aborting]),
         (.revert, [.cutOver]),
         (.finish(force: false), [.cutOver]),
@@ -62,7 +70,7 @@ struct ImportMachineTests {
         #expect(following.requestArrived(.revert) == .refuse("revert is not possible, because the import is following"))
         #expect(forward.requestArrived(.revert) == .refuse("revert is not possible, because the cutover was made without --reverse"))
         _ = following.stepFailed(.follow, passing)
-        #expect(following.requestArrived(.cutover(reverse: true)) == .refuse("the import does not follow the source now: gone"))
+        #expect(following.requestArrived(.cutover(CutoverOptions(reverse: true))) == .refuse("the import does not follow the source now: gone"))
     }
 
     @Test func `a start checks a new source, renews a running one, and waits for an abort`() {
@@ -80,7 +88,7 @@ struct ImportMachineTests {
 
     @Test func `only an abort replaces a running request, and it survives that request's failure`() {
         var machine = makeMachine(.following)
-        _ = machine.requestArrived(.cutover(reverse: false))
+        _ = machine.requestArrived(.cutover(CutoverOptions(reverse: false)))
         let step = machine.nextStep
         #expect(machine.requestArrived(.finish(force: true)) == .refuse("cutover is in progress; wait for it"))
         #expect(machine.requestArrived(.abort) == .report)
@@ -91,7 +99,7 @@ struct ImportMachineTests {
 
     @Test func `an abort that arrives during a cutover never drops the data of a cluster that accepts writes`() {
         var machine = makeMachine(.following)
-        _ = machine.requestArrived(.cutover(reverse: false))
+        _ = machine.requestArrived(.cutover(CutoverOptions(reverse: false)))
         let step = machine.nextStep
         _ = machine.requestArrived(.abort)
         machine.recordChanged(record(.cutOver))
@@ -101,7 +109,7 @@ struct ImportMachineTests {
 
     @Test func `a failed request runs until its reason is stored, and the source is then restored`() {
         var machine = makeMachine(.following)
-        _ = machine.requestArrived(.cutover(reverse: false))
+        _ = machine.requestArrived(.cutover(CutoverOptions(reverse: false)))
         #expect(machine.stepFailed(machine.nextStep, lasting) == 0)
         #expect(machine.nextStep == .loadRecord)
         machine.recordChanged(record(.cuttingOver))

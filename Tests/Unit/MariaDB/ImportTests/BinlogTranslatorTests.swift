@@ -1,3 +1,4 @@
+import BinlogFormat
 import BlockingClient
 import Digests
 import Testing
@@ -7,7 +8,7 @@ import Testing
 struct BinlogTranslatorTests {
     /// Builds the events of a source, and feeds them to a translator.
     private struct Stream {
-        var translator = BinlogTranslator(at: SourcePosition(file: "b.000001", offset: 4), fileCreated: nil) { Digests.crc32($0, $1) }
+        var translator = BinlogTranslator(at: SourcePosition(file: "b.000001", offset: 4), fileCreated: nil)
         var offset: UInt32 = 4
 
         static func bytes(_ number: UInt32) -> [UInt8] { withUnsafeBytes(of: number.littleEndian, Array.init) }
@@ -59,18 +60,40 @@ struct BinlogTranslatorTests {
         #expect(try stream.rows(in: "mysql") == [.leftOut("Changes to the rows of mysql.t were left out.")])
     }
 
-    @Test func `a replaced file, a damaged event, XA and statement format are errors`() throws {
+    @Test func `a replaced file, a damaged event, XA and an unknown event are errors`() throws {
         var stream = try Stream()
         #expect(throws: OperationFailure.self) { try stream.format(created: 2) }
         #expect(throws: OperationFailure.self) { try stream.begin(flags: 0x40) }
-        #expect(throws: OperationFailure.self) { try stream.query("UPDATE t SET i = 1") }
+        #expect(throws: OperationFailure.self) { try stream.send(200, [0]) }
         var event = stream.event(16, [0])
         event[19] = 1
         #expect(throws: OperationFailure.self) { try stream.translator.translate(event) }
     }
 
+    @Test func `a write in statement format is passed on, unless it is to a system table`() throws {
+        var stream = try Stream()
+        try stream.begin()
+        #expect(try stream.send(5, [0]) == [])
+        #expect(try stream.query("UPDATE t SET i = 1").map(\.isChange) == [true])
+        #expect(try stream.query("UPDATE mysql.beat SET i = 1").map(\.isChange) == [false])
+    }
+
+    @Test func `a compressed statement is inflated`() throws {
+        var stream = try Stream()
+        try stream.begin(flags: 1)
+        // This is a zlib stream with one stored block.
+        let text = Array("DROP TABLE t".utf8)
+        let compressed: [UInt8] = [0x81, 12, 0x78, 0x01, 1, 12, 0, 0xF3, 0xFF] + text + [0x15, 0x77, 0x03, 0x52]
+        guard case .definition(let statement)? = try stream.send(165, Array(repeating: 0, count: 14) + compressed).first else {
+            Issue.record("it is no definition")
+            return
+        }
+        #expect(statement.query.sql == text)
+        #expect(throws: OperationFailure.self) { try stream.send(165, Array(repeating: 0, count: 14) + compressed.dropLast()) }
+    }
+
     @Test func `no truncated event crashes the translator`() throws {
-        for type: UInt8 in [2, 4, 15, 16, 19, 23, 162] {
+        for type: UInt8 in [2, 4, 15, 16, 19, 23, 162, 165, 166, 167] {
             for count in 0..<40 {
                 var stream = try Stream()
                 let before = stream.translator.position

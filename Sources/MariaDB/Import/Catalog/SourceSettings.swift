@@ -1,0 +1,137 @@
+import AdminAPI
+import BlockingClient
+import ClusterModel
+import LocalDatabase
+import NodeConfig
+import SystemIO
+
+/// The source's settings that affect applications, beside those that a new session gets on the cluster.
+struct SourceSettings {
+    /// These variables become cluster settings if the source's values differ.
+    static let copiedVariables: [String] = [
+        "sql_mode", "time_zone", "character_set_server", "collation_server", "tx_isolation", "lc_time_names",
+        "group_concat_max_len", "explicit_defaults_for_timestamp", "innodb_lock_wait_timeout", "lock_wait_timeout",
+        "max_sp_recursion_depth", "max_heap_table_size", "tmp_table_size", "sort_buffer_size", "join_buffer_size",
+        "long_query_time",
+    ]
+    /// A node has its own limits in place of these variables.
+    static let nodeLimits: [String: String] = [
+        "max_statement_time": "limits.statementMs", "wait_timeout": "limits.idleMs",
+        "interactive_timeout": "limits.idleMs",
+    ]
+    /// These variables are compared even if nobody has set them, because servers have different defaults.
+    private static let comparedVariables: [String] = [
+        "lower_case_table_names", "max_statement_time", "div_precision_increment", "default_week_format",
+        "innodb_default_row_format", "innodb_ft_min_token_size", "innodb_ft_max_token_size",
+        "innodb_ft_enable_stopword",
+        "innodb_ft_server_stopword_table", "innodb_page_size", "innodb_strict_mode", "auto_increment_increment",
+        "auto_increment_offset", "autocommit", "init_connect",
+    ]
+    private static let chosenVariablesSQL: String = """
+        SELECT LOWER(VARIABLE_NAME) FROM information_schema.SYSTEM_VARIABLES WHERE VARIABLE_SCOPE = 'SESSION' \
+        AND GLOBAL_VALUE_ORIGIN IN ('SQL', 'CONFIG', 'COMMAND-LINE') AND COMMAND_LINE_ARGUMENT IS NOT NULL
+        """
+    private static let effectTimeoutMs: UInt64 = 5000
+
+    private(set) var values: [String: String]
+    private let cluster: TargetCluster
+    private let target: BlockingConnection
+    private var names: Set<String> = Set(copiedVariables + comparedVariables + ["max_allowed_packet"])
+
+    init(_ source: BlockingConnection, _ cluster: TargetCluster) throws(OperationFailure) {
+        self.cluster = cluster
+        target = try cluster.connect(nil)
+        values = try source.variables()
+        values["tx_isolation"] = values["tx_isolation"] ?? values["transaction_isolation"]
+        for name in ["character_set_server", "collation_server"] {
+            values[name] = values[name].map(Conversion.collation)
+        }
+        if values["time_zone"] == "SYSTEM" { names.insert("system_time_zone") }
+        guard source.isMariaDB else { return }
+        names.formUnion(["innodb_autoinc_lock_mode", "completion_type"])
+        let chosen: [String] =
+            try source.textColumn(Self.chosenVariablesSQL) + target.textColumn(Self.chosenVariablesSQL)
+        names.formUnion(chosen.filter { $0 != "transaction_isolation" && refusal(of: $0) == nil })
+    }
+
+    /// The reason why a node does not accept the source's value as an option.
+    func refusal(of name: String) -> String? {
+        OptionRules.refusal(of: DatabaseOption(name: name, value: values[name] ?? ""))?.advice
+    }
+
+    /// Returns the cluster's value of each variable that differs.
+    func differing() throws(OperationFailure) -> [String: String] {
+        var ours: [String: String] = try cluster.sessionVariables()
+        let globals: [String: String] = try target.variables()
+        // A driver's session gets the global values of these, and an operator's session does not.
+        for name in names
+        where name == "autocommit" || name.hasPrefix("character_set_") || name.hasPrefix("collation_")
+            || name.hasPrefix("session_track_")
+        {
+            ours[name] = globals[name]
+        }
+        for name in ["wait_timeout", "interactive_timeout"] { ours[name] = "28800" }
+        return ours.filter { name, value in
+            guard names.contains(name), let wanted = values[name] else { return false }
+            if name == "max_allowed_packet" { return Int(wanted) ?? 0 > Int(value) ?? 0 }
+            return Set(wanted.split(separator: ",")) != Set(value.split(separator: ","))
+        }
+    }
+
+    /// The name includes the source's value, so that the check's warning about one value does not cover another.
+    func difference(_ name: String, _ ours: String) -> ImportDifference {
+        let value: String = values[name] ?? ""
+        return ImportDifference(
+            "\(name):setting:\(value)", source: value.isEmpty ? "empty" : value, cluster: ours.isEmpty ? "empty" : ours)
+    }
+
+    /// Returns the reason why a variable that can be copied is not.
+    ///
+    /// - Parameter existing: the keys of `ImportedObjects` for what the cluster had before.
+    func obstacle(toCopying name: String, existing: [String]) throws(OperationFailure) -> String? {
+        guard !existing.contains(ImportedObjects.key(ofSetting: name)) else { return "the cluster has its own setting" }
+        let value: String = values[name] ?? ""
+        let literal: String = Double(value) != nil && name != "time_zone" ? value : Quoting.stringLiteral(value)
+        do throws(OperationFailure) { try cluster.connect(nil).run("SET SESSION \(name)=\(literal)") } catch {
+            if error.isTransient { throw error }
+            return error.description
+        }
+        return nil
+    }
+
+    /// Makes cluster settings of the values that differ, and waits until new sessions get them. Returns notes.
+    func copy(_ record: ImportRecord) throws(OperationFailure) -> [String] {
+        let ours: [String: String] = try differing()
+        var copied: [String] = []
+        // A character set resets the collation.
+        for name in Self.copiedVariables
+        where ours[name] != nil || name == "collation_server" && copied.contains("character_set_server") {
+            guard try obstacle(toCopying: name, existing: record.list(.existing)) == nil else { continue }
+            for sql in StoredSettings.storingSQL(name: name, value: values[name] ?? "") {
+                try record.connection.run(sql)
+            }
+            copied.append(name)
+        }
+        let deadlineMs: UInt64 = MonotonicClock.nowMs() + Self.effectTimeoutMs
+        while !copied.isEmpty, MonotonicClock.nowMs() < deadlineMs,
+            try differing().keys.contains(where: copied.contains)
+        {
+            SystemThread.pause(milliseconds: 50)
+        }
+        return copied.map { "The source's \($0) (\(values[$0] ?? "")) became a cluster setting." }
+    }
+}
+
+extension BlockingConnection {
+    /// Gives this session of the cluster the source's defaults that change the result of DDL, and that a binlog may omit.
+    func adoptDDLDefaults(from source: [String: String]) throws(OperationFailure) {
+        let modes: String =
+            source["old_mode"]?.contains("UTF8_IS_UTF8MB3") == false && source["character_set_system"] != "utf8"
+            ? "" : "UTF8_IS_UTF8MB3"
+        try run("SET SESSION system_versioning_alter_history=KEEP, old_mode='\(modes)'")
+        // Before MariaDB 11.2, a character set always had its built-in default collation.
+        guard versionNumber >= 110_200 else { return }
+        try run(
+            "SET SESSION character_set_collations=\(Quoting.stringLiteral(source["character_set_collations"] ?? ""))")
+    }
+}

@@ -1,0 +1,258 @@
+import AdminAPI
+import BlockingClient
+import ClusterModel
+import Digests
+import SystemIO
+
+/// The part of a check that concerns tables and programs.
+struct SchemaCheck {
+    /// These errors say only that a trial table cannot be temporary.
+    private static let trialErrors: Set<UInt32> = [1005, 1478, 4047]
+    private static let invalidViewError: UInt32 = 1356
+
+    let source: BlockingConnection
+    let target: BlockingConnection
+    let variables: [String: String]
+    let findings: Findings
+
+    /// Returns the reason why a table cannot be copied, if its engine or its versioning is one.
+    static func obstacle(for table: Table) -> ImportFinding? {
+        let name: String = table.quotedName
+        if !table.isTransactional, !Conversion.isConverted(engine: table.engine) {
+            return ImportFinding(
+                .obstacle, check: "unsupported-engine",
+                message: "The table \(name) uses the engine \(table.engine), which cannot be imported.",
+                fix: "ALTER TABLE \(name) ENGINE=InnoDB;")
+        }
+        guard table.period.first?.type == "bigint" else { return nil }
+        return ImportFinding(
+            .obstacle, check: "versioning", message: "The table \(name) is versioned by transaction IDs.",
+            fix: "ALTER TABLE \(name) DROP SYSTEM VERSIONING;")
+    }
+
+    func run(_ cluster: TargetCluster, mayRead: Bool) throws(OperationFailure) {
+        let tables: [Table] = try Table.all(on: source)
+        check(tables)
+        if mayRead { try checkDefinitions(tables) }
+        try checkCollations()
+        if source.isMariaDB {
+            try checkCascades(into: tables.filter { !$0.period.isEmpty })
+        } else {
+            try checkMembers()
+        }
+        // The master holds the tables and their binlog, and a slave the tables and its journal.
+        let neededMiB = tables.reduce(0) { $0 + $1.bytes } >> 19
+        if let freeMiB = FileTree.freeBytes(in: cluster.settings.dataDirectory).map({ $0 >> 20 }), freeMiB < neededMiB {
+            findings.add(
+                .obstacle, "disk-space",
+                "The import needs about \(neededMiB) MiB on each node, and the master has \(freeMiB) MiB.",
+                "Enlarge the disks.")
+        }
+    }
+
+    private func check(_ tables: [Table]) {
+        let lockedMiB = tables.filter { !$0.isTransactional }.reduce(0) { $0 + $1.bytes } >> 20 + 1
+        let zone = variables[variables["time_zone"] == "SYSTEM" ? "system_time_zone" : "time_zone"]
+        // A table that cannot be opened has no engine. `checkDefinitions` reports it.
+        for table in tables where !table.engine.isEmpty {
+            let name = table.quotedName
+            if let obstacle = Self.obstacle(for: table) { findings.add(obstacle) }
+            if Conversion.isConverted(engine: table.engine) {
+                let wait =
+                    "Writes to it wait while \(lockedMiB) MiB of such tables are read, at the start and at the cutover."
+                findings.add(
+                    .warning, "engine", "The table \(name) uses \(table.engine), and becomes InnoDB. \(wait)",
+                    "ALTER TABLE \(name) ENGINE=InnoDB;")
+            }
+            if !table.hasKey {
+                findings.add(
+                    .warning, "table-without-key",
+                    "The table \(name) has no primary key, so each changed row costs a scan.",
+                    "ALTER TABLE \(name) ADD ddb_row_id BIGINT UNSIGNED INVISIBLE AUTO_INCREMENT PRIMARY KEY;")
+            }
+            for column in table.zonedColumns where !["UTC", "+00:00"].contains(zone) {
+                findings.add(
+                    .warning, "generated-column",
+                    "The column \(name).\(Quoting.identifier(column.name)) is computed again in UTC. If a value changes, the cutover fails.",
+                    "Make it an ordinary column that triggers fill.")
+            }
+        }
+    }
+
+    private func checkCollations() throws(OperationFailure) {
+        let collations = try source.textColumn(
+            "SELECT DISTINCT COLLATION_NAME FROM information_schema.COLUMNS WHERE COLLATION_NAME IS NOT NULL AND \(Table.isImported("TABLE_SCHEMA"))"
+        )
+        for collation in collations {
+            let mapped = Conversion.collation(collation)
+            let fix =
+                "Convert those tables with ALTER TABLE … CONVERT TO CHARACTER SET utf8mb4 COLLATE utf8mb4_unicode_520_ci."
+            if (try? target.run("SET collation_database = \(Quoting.stringLiteral(mapped))")) == nil {
+                findings.add(.obstacle, "collation", "The cluster's MariaDB lacks the collation \(collation).", fix)
+            } else if mapped != collation, !source.isMariaDB {
+                findings.add(
+                    .warning, "collation", "The collation \(collation) becomes \(mapped), which can sort differently.",
+                    "Test the application's queries.")
+            }
+        }
+    }
+
+    private func checkMembers() throws(OperationFailure) {
+        let suspects: [String] = try source.textColumn(
+            """
+            SELECT CONCAT_WS('.', TABLE_SCHEMA, TABLE_NAME, COLUMN_NAME) FROM information_schema.COLUMNS \
+            WHERE CHARACTER_SET_NAME = 'utf8mb4' AND COLUMN_TYPE LIKE '%?%' AND \(Table.isImported("TABLE_SCHEMA"))
+            """)
+        for name in suspects {
+            findings.add(
+                .warning, "definition",
+                "A member of \(name) has a ?, which MySQL also prints for characters such as emoji.",
+                "If it stands for one, make the column a VARCHAR.")
+        }
+    }
+
+    private func checkCascades(into versioned: [Table]) throws(OperationFailure) {
+        guard !versioned.isEmpty else { return }
+        let children: [[String]] = try source.textRows(
+            """
+            SELECT CONSTRAINT_SCHEMA, TABLE_NAME FROM information_schema.REFERENTIAL_CONSTRAINTS \
+            WHERE DELETE_RULE NOT IN ('RESTRICT', 'NO ACTION') OR UPDATE_RULE NOT IN ('RESTRICT', 'NO ACTION')
+            """)
+        for table in versioned where children.contains([table.database, table.name]) {
+            findings.add(
+                .warning, "cascade",
+                "Rows that a cascade changes in the system-versioned table \(table.quotedName) get other times on each server.",
+                "Make its foreign keys RESTRICT, and change the rows with statements or a trigger.",
+                naming: "\(table.qualifiedName):history")
+        }
+    }
+
+    // MARK: Definitions
+
+    private func checkDefinitions(_ tables: [Table]) throws(OperationFailure) {
+        let conversion: Conversion = try Conversion(from: source)
+        let engines: [QualifiedName: String] = Dictionary(tables.map { ($0.qualifiedName, $0.engine) }) { $1 }
+        // A server accepts what an earlier series of it has printed.
+        let isForeign: Bool = !source.isMariaDB || source.versionNumber / 100 > target.versionNumber / 100
+        try Definition.prepare(source)
+        for var definition in try Definition.list(on: source) where definition.kind != .database {
+            let isConverted: Bool = definition.kind == .table && engines[definition.qualifiedName] != "InnoDB"
+            if definition.kind == .view { try checkView(definition) }
+            guard isForeign || isConverted || definition.kind == .sequence else { continue }
+            do throws(OperationFailure) { try definition.read(from: source) } catch {
+                if error.isTransient { throw error }
+                if Definition.absenceErrors.contains(error.number) { continue }
+                findings.add(
+                    .obstacle, "damaged", "The \(definition.label) cannot be opened on \(error).",
+                    "Repair it, restore it or drop it.")
+                continue
+            }
+            let original: DDLText = definition.sql
+            findings.add(conversion.apply(to: &definition))
+            if definition.kind == .sequence, definition.sql != original {
+                findings.add(
+                    .warning, "engine", "The \(definition.label) becomes InnoDB.",
+                    "ALTER TABLE \(definition.quotedName) ENGINE=InnoDB;")
+            }
+            if isConverted, definition.table?.items.contains(where: { $0.has("fulltext key") }) == true {
+                warnOfFullText(in: definition)
+            }
+            try checkCreation(of: definition)
+        }
+    }
+
+    private func checkView(_ view: Definition) throws(OperationFailure) {
+        do throws(OperationFailure) {
+            try source.run("PREPARE probe FROM \(Quoting.stringLiteral("SELECT * FROM " + view.quotedName))")
+        } catch {
+            if error.isTransient { throw error }
+            guard error.number == Self.invalidViewError else { return }
+            findings.add(
+                .warning, "view", "The \(view.label) refers to something that does not exist, so it may be left out.",
+                "Repair it or drop it.",
+                naming: "\(view.plainName):view")
+        }
+    }
+
+    private func warnOfFullText(in table: Definition) {
+        let options: String =
+            "\"innodb_ft_min_token_size\": \"\(variables["ft_min_word_len"] ?? "4")\""
+            + (variables["ft_stopword_file"] == "" ? " and \"innodb_ft_enable_stopword\": \"OFF\"" : "")
+        findings.add(
+            .warning, "fulltext",
+            "Full-text searches in \(table.quotedName) will find other rows, because InnoDB has its own word lengths, stopwords and ranking.",
+            "Set \(options) in database.options on all nodes before the import, and test the application's searches.")
+    }
+
+    /// Lets the cluster's server judge the definition. A temporary table cannot have every feature, so only the syntax of
+    /// those is checked.
+    private func checkCreation(of definition: Definition) throws(OperationFailure) {
+        try target.run(
+            "SET SESSION sql_mode=\(Quoting.stringLiteral(definition.session["sql_mode"].map(Self.parsingModes) ?? ""))"
+        )
+        defer { try? target.run("SET SESSION sql_mode=''") }
+        var refusal: OperationFailure? = try target.syntaxError(
+            in: definition.table?.statement(named: definition.quotedName) ?? definition.sql.bytes)
+        if refusal == nil, var table = definition.table {
+            table.removeForeignKeys()
+            table.removeDefaultsFromSequences()
+            table.items.removeAll { $0.has("fulltext key") }
+            table.partitions = []
+            do throws(OperationFailure) {
+                try target.run(
+                    bytes: "SET STATEMENT innodb_strict_mode=1 FOR ".utf8
+                        + table.statement(named: "mysql.ddbnode_check", isTemporary: true))
+                try target.run("DROP TEMPORARY TABLE mysql.ddbnode_check")
+            } catch {
+                if error.isTransient { throw error }
+                if !report(error, of: definition), !source.isMariaDB, !Self.trialErrors.contains(error.number) {
+                    refusal = error
+                }
+            }
+        }
+        guard let refusal else { return }
+        let hasExpression: Bool =
+            definition.table?.items.contains { $0.has("key _ ( (") || !$0[0].isName && $0.has("key") && $0.has(", (") }
+            == true
+        findings.add(
+            .obstacle, "conversion", "The \(definition.label) cannot be created on \(refusal).",
+            hasExpression
+                ? "Replace its functional index with an index on a generated column." : "Change it on the source.")
+    }
+
+    private static func parsingModes(_ modes: String) -> String {
+        modes.split(separator: ",").filter {
+            ["ANSI_QUOTES", "ORACLE", "PIPES_AS_CONCAT", "IGNORE_SPACE"].contains($0)
+        }.joined(separator: ",")
+    }
+
+    /// Returns false for an error that InnoDB's own limits do not explain.
+    private func report(_ error: OperationFailure, of table: Definition) -> Bool {
+        let problems: [UInt32: (ImportFinding.Severity, String, String)] = [
+            1075: (
+                .obstacle, "has no index that begins with its AUTO_INCREMENT column",
+                "Add one. New values are then unique in the table."
+            ),
+            1071: (.obstacle, "has a key that is too long", "Shorten the key."),
+            1118: (.warning, "can have rows that are too long", "Change some of its CHAR or VARCHAR columns to TEXT."),
+        ]
+        guard let (severity, problem, fix) = problems[error.number] else { return false }
+        findings.add(severity, "conversion", "The \(table.label) \(problem), which InnoDB refuses.", fix)
+        return true
+    }
+}
+
+extension BlockingConnection {
+    /// Parses a statement without running it. Errors about missing objects do not count.
+    func syntaxError(in sql: [UInt8]) throws(OperationFailure) -> OperationFailure? {
+        // These are a syntax error, and an unknown parser, collation, data type or privilege.
+        let numbers: Set<UInt32> = [1064, 1128, 1273, 4161, 1144]
+        do throws(OperationFailure) {
+            try run("PREPARE probe FROM CONVERT(x'\(Digests.hex(sql))' USING utf8mb4)")
+        } catch {
+            if error.isTransient { throw error }
+            return numbers.contains(error.number) ? error : nil
+        }
+        return nil
+    }
+}
