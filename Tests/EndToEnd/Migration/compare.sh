@@ -65,4 +65,4 @@ for number in 0 1; do
     eventually 10 expect $'ab\tJanuar\tlocal@127.0.0.1' mariadb --no-defaults -h 127.0.0.1 -P $((port + 100 + number)) -ulocal -pp -N \
         -e "SELECT 'a' || 'b', MONTHNAME('2020-01-01'), CURRENT_USER() FROM \"shop\".counter"
 done
-expect $'👎\tC0A800FF' new -uapp -p'app secret' -e 'INSERT INTO shop.exact (id) VALUES (1); SELECT vote, HEX(ip) FROM shop.exact'
+expect $'👍\tC0A800FF' new -uapp -p'app secret' -e 'INSERT INTO shop.exact (id) VALUES (1); SELECT vote, HEX(ip) FROM shop.exact'
