@@ -74,7 +74,8 @@ def main() -> int:
         return int(not attempt(f"{arguments.kills} kills", f"--kills {arguments.kills}", kills.run, arguments.kills))
     if arguments.imports:
         first, count = arguments.imports
-        return int(not attempt(f"{count} imports", f"--imports {first} {count}", lambda binary, _: imports.run_many(binary, range(first, first + count)), 0))
+        seeds = range(first, first + count)
+        return int(not attempt(f"{count} imports", f"--imports {first} {count}", lambda binary, _: imports.run_many(binary, seeds), 0))
     failed, skipped = [], []
     for name, seed in plan(arguments):
         try:

@@ -7,24 +7,28 @@ from random import Random
 Change = tuple[str, str]
 
 COLUMNS = [
-    "INT DEFAULT 5", "BIGINT UNSIGNED NOT NULL DEFAULT 0 COMMENT 'check partition'", "VARCHAR(9) DEFAULT 'é'", "FLOAT NOT NULL DEFAULT 1.2345678",
-    "VARBINARY(16) NOT NULL DEFAULT 0xC0A800FF", "BINARY(2) DEFAULT 0xFF00", "ENUM('👍', '?', 'é') DEFAULT '👍'", "SET('😀', 'x') DEFAULT '😀,x'",
-    "VARCHAR(9) NOT NULL DEFAULT '😀'", "CHAR(3) CHARSET utf8", "VARCHAR(4) CHARSET utf16 DEFAULT 'é'", "VARCHAR(5) CHARSET latin1", "INT INVISIBLE",
-    "TIMESTAMP", "TIMESTAMP NULL DEFAULT '2020-06-01 12:00:00'", "DATETIME(6) DEFAULT NOW(6)", "BIT(3) DEFAULT 5", "DECIMAL(6, 2) CHECK (id <> 0)",
+    "INT DEFAULT 5", "BIGINT UNSIGNED NOT NULL DEFAULT 0 COMMENT 'check partition'", "VARCHAR(9) DEFAULT 'é'",
+    "FLOAT NOT NULL DEFAULT 1.2345678", "VARBINARY(16) NOT NULL DEFAULT 0xC0A800FF", "BINARY(2) DEFAULT 0xFF00",
+    "ENUM('👍', '?', 'é') DEFAULT '👍'", "SET('😀', 'x') DEFAULT '😀,x'", "VARCHAR(9) NOT NULL DEFAULT '😀'", "CHAR(3) CHARSET utf8",
+    "VARCHAR(4) CHARSET utf16 DEFAULT 'é'", "VARCHAR(5) CHARSET latin1", "INT INVISIBLE", "TIMESTAMP",
+    "TIMESTAMP NULL DEFAULT '2020-06-01 12:00:00'", "DATETIME(6) DEFAULT NOW(6)", "BIT(3) DEFAULT 5",
+    "DECIMAL(6, 2) CHECK (id <> 0)",
 ]
 ENGINES = ["", "", "", "", " ENGINE=InnoDB", " ENGINE=MyISAM", " ENGINE=MyISAM KEY_BLOCK_SIZE=2048", " ENGINE=Aria", " ENGINE=MEMORY"]
 SESSIONS = [
-    "sql_mode = ''", "sql_mode = 'ANSI_QUOTES,PIPES_AS_CONCAT'", "sql_mode = DEFAULT", "time_zone = '+05:30'", "time_zone = DEFAULT",
-    "explicit_defaults_for_timestamp = 0", "explicit_defaults_for_timestamp = 1", "default_storage_engine = MyISAM", "default_storage_engine = InnoDB",
-    "default_storage_engine = InnoDB", "collation_server = latin1_german1_ci", "foreign_key_checks = 0", "foreign_key_checks = 1", "foreign_key_checks = 1",
+    "sql_mode = ''", "sql_mode = 'ANSI_QUOTES,PIPES_AS_CONCAT'", "sql_mode = DEFAULT", "time_zone = '+05:30'",
+    "time_zone = DEFAULT", "explicit_defaults_for_timestamp = 0", "explicit_defaults_for_timestamp = 1",
+    "default_storage_engine = MyISAM", "default_storage_engine = InnoDB", "default_storage_engine = InnoDB",
+    "collation_server = latin1_german1_ci", "foreign_key_checks = 0", "foreign_key_checks = 1", "foreign_key_checks = 1",
 ]
 PRIVILEGES = [
-    "SELECT ON *.*", "PROCESS, RELOAD ON *.*", "ALL ON {database}.*", "INSERT, UPDATE ON {database}.*", "SELECT ON `{database}\\_%`.*",
-    "SELECT, DELETE ON {database}.{table}", "SELECT (k, v), UPDATE (v) ON {database}.t0", "EXECUTE ON PROCEDURE {database}.p0", "r0", "r1",
+    "SELECT ON *.*", "PROCESS, RELOAD ON *.*", "ALL ON {database}.*", "INSERT, UPDATE ON {database}.*",
+    "SELECT ON `{database}\\_%`.*", "SELECT, DELETE ON {database}.{table}", "SELECT (k, v), UPDATE (v) ON {database}.t0",
+    "EXECUTE ON PROCEDURE {database}.p0", "r0", "r1",
 ]
 LOGINS = [
-    "", "IDENTIFIED BY 'pässword'", "IDENTIFIED BY 'x' REQUIRE SSL", "WITH MAX_USER_CONNECTIONS 3", "ACCOUNT LOCK", "ACCOUNT UNLOCK", "PASSWORD EXPIRE",
-    "PASSWORD EXPIRE INTERVAL 90 DAY",
+    "", "IDENTIFIED BY 'pässword'", "IDENTIFIED BY 'x' REQUIRE SSL", "WITH MAX_USER_CONNECTIONS 3", "ACCOUNT LOCK",
+    "ACCOUNT UNLOCK", "PASSWORD EXPIRE", "PASSWORD EXPIRE INTERVAL 90 DAY",
 ]
 
 

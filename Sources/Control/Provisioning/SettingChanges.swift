@@ -4,9 +4,9 @@ import MariaDBServer
 
 /// Compares the settings that mariadbd derives from an old option file with those that it gets on a node.
 struct SettingChanges {
-    /// A node keeps these files in its own data directory.
-    private static let pathOptions: Set<String> = [
-        "datadir", "tmpdir", "slave_load_tmpdir", "pid_file", "general_log_file",
+    /// The server derives these from options that are listed.
+    private static let derivedOptions: Set<String> = [
+        "slave_load_tmpdir", "back_log", "host_cache_size", "thread_cache_size", "max_relay_log_size",
     ]
 
     let program: String?
@@ -23,19 +23,20 @@ struct SettingChanges {
         var node: PrivateServerOptions = PrivateServerOptions(directory: data, serverID: 1, role: .master)
         node.program = program
         node.operatorSettings = options.map(ServerSetting.init)
-        let new: [String: String] = (try? OptionCheck.effectiveValues(ofNode: node)) ?? [:]
+        var new: [String: String] = (try? OptionCheck.effectiveValues(ofNode: node)) ?? [:]
         let origin: String = optionFile ?? "this machine's default option files"
         guard !old.isEmpty, !new.isEmpty else {
             return [
                 "The settings were not compared, because mariadbd --help --verbose fails with \(old.isEmpty ? origin : "the node's options")."
             ]
         }
-        let differing: [String] = old.keys.filter { old[$0] != new[$0] && !Self.pathOptions.contains($0) }.sorted()
+        new["max_connections"] = "sized by the node"
+        let differing: [String] = old.keys.filter { old[$0] != new[$0] && !Self.derivedOptions.contains($0) }.sorted()
         func shown(_ value: String?, of name: String) -> String {
             guard let value else { return "unknown" }
             return value.isEmpty ? "empty" : isSecretOption(name, value: value) ? "a secret" : value
         }
-        return ["These settings differ from those of \(origin):"]
+        return ["These settings of the node's private database differ from those of \(origin):"]
             + differing.map { "  \($0) was \(shown(old[$0], of: $0)), and is \(shown(new[$0], of: $0))" }
     }
 }

@@ -218,11 +218,10 @@ final class ImportDriver {
         let keepsCase: Bool = try source.textValue("SELECT @@lower_case_table_names") == "0"
         let stored: QualifiedName =
             keepsCase ? name : QualifiedName(database: name.database.lowercased(), table: name.table.lowercased())
-        guard
-            try (Definition.list(on: source) + Definition.list(on: record.connection)).contains(where: {
-                $0.qualifiedName == stored
-            })
-        else {
+        let known: [QualifiedName] =
+            try (Definition.list(on: source) + Definition.list(on: record.connection)).map(\.qualifiedName)
+            + Table.timeZoneTables(on: source).map(\.qualifiedName)
+        guard known.contains(stored) else {
             throw OperationFailure("neither side has an imported object \(name.quoted)")
         }
         try StaleObjects(cluster, record).add([stored])
@@ -284,6 +283,13 @@ final class ImportDriver {
         }
         try record.connection.run(ReverseReplication.dropAccountSQL)
         try dropOwnAccount(record)
+        let missing: [String] = record.rows(.staleTables).map { $0.map(Quoting.identifier).joined(separator: ".") }
+        if !missing.isEmpty {
+            try record.commit([
+                .error:
+                    "these tables were being copied again, and are missing or incomplete: \(missing.joined(separator: ", "))"
+            ])
+        }
         try record.commit([.phase: ImportPhase.finished.rawValue, .password: "", .restore: ""])
     }
 }

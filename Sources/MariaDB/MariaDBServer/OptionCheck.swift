@@ -16,10 +16,12 @@ package enum OptionCheck {
 
     /// Returns the value of each option with which a node would start its database.
     package static func effectiveValues(ofNode options: PrivateServerOptions) throws(MariaDBServerError) -> [String: String] {
-        let arguments: [String] = try Arguments.forServer(options, ServerPaths(directory: options.dataDirectory))
+        let paths: ServerPaths = try ServerPaths(directory: options.dataDirectory)
+        let arguments: [String] = try Arguments.forServer(options, paths)
         // The server checks these directories, which exist only once the node has started.
         let usable: [String] = arguments.filter { !$0.hasPrefix("--tmpdir=") && !$0.hasPrefix("--secure-file-priv=") }
         return try help(usable, secretsOf: options.operatorSettings, program: options.program).values
+            .merging(["tmpdir": paths.temporaryDirectory, "secure_file_priv": paths.secureFileDirectory]) { $1 }
     }
 
     /// Returns the value of each option under an option file. The result is empty if the server cannot read that.
@@ -47,13 +49,14 @@ package enum OptionCheck {
             throw .system(trying: "wait for", path: program ?? "mariadbd", code: ETIMEDOUT)
         }
         let text: [UInt8] = (try? FileIO.readAll(directory + "/help", bytesMax: helpBytesMax)) ?? []
-        guard !end.isSuccess else { return (values(in: text), []) }
+        let values: [String: String] = table(in: text).mapValues { $0.replacing(directory, with: ".") }
+        guard !end.isSuccess else { return (values, []) }
         let errors = log.lastLinesUnredacted().compactMap { line in line.firstRange(of: "[ERROR] ").map { String(line[$0.upperBound...]) } }
-        return (values(in: text), errors.isEmpty ? ["mariadbd \(end)"] : errors)
+        return (values, errors.isEmpty ? ["mariadbd \(end)"] : errors)
     }
 
     /// The help ends with a table of names and values, between a line of dashes and an empty line.
-    private static func values(in help: [UInt8]) -> [String: String] {
+    private static func table(in help: [UInt8]) -> [String: String] {
         let lines: [ArraySlice<UInt8>] = help.split(separator: 0x0A, omittingEmptySubsequences: false)
         var values: [String: String] = [:]
         for line in lines.drop(while: { !$0.starts(with: "----------".utf8) }).dropFirst().prefix(while: { !$0.isEmpty }) {

@@ -27,12 +27,12 @@ expect 'certificate is not verified' import check "${from[@]}"
 cat other.pem old.pem >bundle.pem
 expect 'wait-for-read-only' import start "${from[@]}" --source-ca bundle.pem
 start_writer $source_port 1
-await_writes
+await_writes 100
 refuse 'wait-for-read-only' import cutover --yes
 import cutover --yes --wait-for-read-only >cutover.log 2>&1 &
 pids[cutover]=$!
 eventually 30 sh -c "ddbnode import status $node --json | grep 'waiting for you'"
-await_writes
+await_writes 100
 old -e 'SET GLOBAL read_only = ON'
 wait "${pids[cutover]}" || fail "the cutover failed: $(cat cutover.log)"
 unset 'pids[cutover]'

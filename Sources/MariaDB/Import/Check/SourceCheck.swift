@@ -22,6 +22,7 @@ struct SourceCheck {
             cluster, mayRead: mayRead)
         if mayRead {
             try AccountCheck(source: source, target: target, findings: findings).run()
+            findings.add(try Self.lostObjects(from: source, to: target))
             for (things, reason) in try Self.leftOut(from: source, to: target) {
                 findings.add(
                     .warning, "left-out", "The import leaves out \(things), because \(reason).",
@@ -147,7 +148,21 @@ struct SourceCheck {
         }
     }
 
-    /// Describes what no import copies.
+    /// Returns the loadable functions and the foreign servers that the cluster lacks.
+    static func lostObjects(from source: BlockingConnection, to target: BlockingConnection) throws(OperationFailure)
+        -> [Loss]
+    {
+        let sql: String =
+            "SELECT name, 'loadable function' FROM mysql.func UNION SELECT Server_name, 'foreign server' FROM mysql.servers"
+        return Set(try source.textRows(sql)).subtracting(try target.textRows(sql)).sorted { $0[0] < $1[0] }.map { row in
+            Loss(
+                "\(row[0]):\(row[1].replacing(" ", with: "-"))", of: "the \(row[1]) exists",
+                "The import leaves out the \(row[1]) \(row[0]).",
+                fix: "Create it after the cutover, if the application needs it.")
+        }
+    }
+
+    /// Describes what belongs to a server's installation.
     static func leftOut(from source: BlockingConnection, to target: BlockingConnection) throws(OperationFailure) -> [(
         things: String, reason: String
     )] {
@@ -160,14 +175,7 @@ struct SourceCheck {
                 "accounts", try Account.list(on: source).filter(\.isReserved).map(\.quotedName),
                 "they belong to the source's installation"
             ),
-            (
-                "loadable functions", try source.textColumn("SELECT name FROM mysql.func"),
-                "each node needs their libraries"
-            ),
-            (
-                "foreign servers", try source.textColumn("SELECT Server_name FROM mysql.servers"),
-                "it copies no table that uses them"
-            ),
+
             (
                 "objects",
                 Set(try source.textColumn(systemObjects)).subtracting(try target.textColumn(systemObjects)).sorted(),

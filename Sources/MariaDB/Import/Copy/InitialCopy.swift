@@ -14,7 +14,6 @@ struct InitialCopy {
         progress.describe("reading the schema")
         let server: ImportSource = try record.source(cluster)
         let source: BlockingConnection = try server.connect()
-        let hasZones: Bool = try source.textValue("SELECT COUNT(*) FROM mysql.time_zone") != "0"
         // The cluster's empty databases get the source's collations.
         for database in try Definition.list(on: source) where database.kind == .database {
             try record.connection.run("DROP DATABASE IF EXISTS \(database.quotedName)")
@@ -23,7 +22,7 @@ struct InitialCopy {
             of: server, source, timeoutSeconds: Self.timeoutSeconds, definitions: { _ in true }
         ) {
             () throws(OperationFailure) in
-            try Table.all(on: source) + (hasZones ? Table.timeZoneTables(on: source) : [])
+            try Table.imported(from: source)
         }
         let copy: ObjectCopy.Outcome = try ObjectCopy(image, spoiled: image.changed, from: source, cluster, progress)
             .run(replacing: [])

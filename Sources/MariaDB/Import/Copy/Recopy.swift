@@ -24,7 +24,8 @@ struct Recopy {
         let image: SourceImage = try SourceImage.take(
             of: server, source, timeoutSeconds: InitialCopy.timeoutSeconds, definitions: isWanted
         ) {
-            () throws(OperationFailure) in try Table.all(on: source).filter { names.contains($0.qualifiedName) }
+            () throws(OperationFailure) in
+            try (Table.all(on: source) + Table.timeZoneTables(on: source)).filter { names.contains($0.qualifiedName) }
         }
         if let follower, try !follower.follow(for: .seconds(5), until: image.snapshot.position) { return }
         // The image has no reliable definition of a table that DDL has named meanwhile.

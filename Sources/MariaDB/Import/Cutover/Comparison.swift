@@ -92,7 +92,7 @@ final class Comparison {
 
     /// Compares what has changed since `run`, on a source that is read-only.
     func finish(withAllRows: Bool) throws(OperationFailure) {
-        if withAllRows { pendingTables = nil }
+        if withAllRows { pendingTables?.formUnion(rowDifferences.keys.filter { $0.database != "mysql" }) }
         try update(isFinal: true)
         if follower?.changes.hasAccounts == true { try compareAccounts() }
     }
@@ -138,7 +138,9 @@ final class Comparison {
             of: server, source, timeoutSeconds: Self.timeoutSeconds, definitions: readsDefinitions ? { _ in true } : nil
         ) { () throws(OperationFailure) in
             // The comparison of definitions reports a table that the source cannot open.
-            try Table.all(on: source).filter { !$0.engine.isEmpty && scope?.contains($0.qualifiedName) ?? true }
+            try (scope == nil ? Table.imported(from: source) : Table.all(on: source)).filter {
+                !$0.engine.isEmpty && scope?.contains($0.qualifiedName) ?? true
+            }
         }
         var start: ContinuousClock.Instant = .now
         let rows: RowComparison = try RowComparison(image.tables, image.snapshot)
@@ -193,7 +195,8 @@ final class Comparison {
         let catalogs: [Catalog] = [image.definitions.filter(isReliable), present].map {
             Catalog($0, isFromMySQL: !source.isMariaDB)
         }
-        definitionDifferences = catalogs[0].differences(from: catalogs[1]) + image.losses.map(\.difference)
+        let losses: [Loss] = try image.losses + SourceCheck.lostObjects(from: source, to: record.connection)
+        definitionDifferences = catalogs[0].differences(from: catalogs[1]) + losses.map(\.difference)
     }
 
     /// The follower copies accounts as the source has them now, so a change between the two readings causes another round.

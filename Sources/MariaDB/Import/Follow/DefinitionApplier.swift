@@ -6,8 +6,8 @@ import StatementGate
 
 /// Gives the source's DDL the outcome on the cluster that it had on the source.
 ///
-/// A statement runs only where both servers treat it alike: on programs, and on InnoDB tables if it is deterministic. Its objects are copied
-/// again in every other case, and if it fails, or may have run before a failover.
+/// A statement runs only where both servers treat it alike: on databases, and on InnoDB tables if it is deterministic. Its
+/// objects are copied again in every other case, and if it fails, or may have run before a failover.
 struct DefinitionApplier {
     let cluster: TargetCluster
     let record: ImportRecord
@@ -18,6 +18,8 @@ struct DefinitionApplier {
     func apply(_ statement: SourceStatement, _ parsed: ParsedStatement, at position: SourcePosition)
         throws(OperationFailure)
     {
+        // The binlog mixes character sets in a routine's text, and a BINLOG statement would become an altered event's definer.
+        guard !parsed.words.effect.objects.isEmpty else { return try stale.add([]) }
         // One transaction can have several statements, which their headers tell apart.
         let key: String = "\(position) \(Digests.hex(Array(statement.event.prefix(EventHeader.byteCount))))"
         let mayHaveRun: Bool = record.list(.pendingStatement).first == key
@@ -72,7 +74,7 @@ struct DefinitionApplier {
         let variables: [String: String] = try source.variables()
         try connection.adoptDDLDefaults(from: variables)
         try connection.run(
-            "SET SESSION sql_mode='\(statement.mayNameDirectory ? "NO_DIR_IN_CREATE" : "")', explicit_defaults_for_timestamp=\(variables["explicit_defaults_for_timestamp"] == "ON")"
+            "SET SESSION sql_mode='NO_DIR_IN_CREATE', explicit_defaults_for_timestamp=\(variables["explicit_defaults_for_timestamp"] == "ON")"
         )
         // A BINLOG statement takes all of the event's context but this.
         let query: QueryEvent = statement.query

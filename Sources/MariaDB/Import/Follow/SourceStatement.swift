@@ -41,7 +41,6 @@ struct SourceStatement: Equatable {
 
     var text: String { String(decoding: query.sql, as: UTF8.self) }
     var summary: String { statement.summary }
-    var mayNameDirectory: Bool { !statement.objects.isEmpty }
 
     /// Whether the gate finds nothing in it that two servers could evaluate differently, such as a default of UUID().
     var isDeterministic: Bool {

@@ -35,7 +35,7 @@ final class StaleObjects {
 
     /// Without tables, only the programs become stale.
     func add(_ names: [QualifiedName]) throws(OperationFailure) {
-        let new: Set<QualifiedName> = try withChildren(tables.union(names)).subtracting(tables)
+        let new: Set<QualifiedName> = try withChildren(Set(names)).subtracting(tables)
         try record.commit([.needsCopy: "true", .staleTables: Self.encode(tables.union(new))])
         tables.formUnion(new)
         try drop(new)

@@ -69,6 +69,12 @@ struct SourceImage {
 
 extension Table {
     var qualifiedName: QualifiedName { QualifiedName(database: database, table: name) }
+
+    /// Returns the tables whose rows an import copies. The cluster keeps its time zones if the source has none.
+    static func imported(from source: BlockingConnection) throws(OperationFailure) -> [Table] {
+        let hasZones: Bool = try !source.rows("SELECT 1 FROM mysql.time_zone LIMIT 1").isEmpty
+        return try all(on: source) + (hasZones ? timeZoneTables(on: source) : [])
+    }
 }
 
 extension OperationFailure {
