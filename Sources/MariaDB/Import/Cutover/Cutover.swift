@@ -150,15 +150,18 @@ struct Cutover {
         return last
     }
 
-    /// The import's account has created the roles. Their administrators on the source get them, if the cluster has
-    /// those accounts.
+    /// The import's account has created the roles. The cluster's own accounts get those that their namesakes administer
+    /// on the source.
     private func handOverRoles(_ source: BlockingConnection) throws(OperationFailure) {
         let sql = "SELECT Role, User, Host FROM mysql.roles_mapping WHERE Admin_option = 'Y'"
-        let present = Set(try record.connection.textRows(sql))
+        let missing = Set(try source.textRows(sql)).subtracting(try record.connection.textRows(sql))
+        let existing = record.list(.existing)
         let target = try cluster.connectForAccounts(creatingOn: record.connection)
-        for row in try source.textRows(sql) where !present.contains(row) && !row[1].hasPrefix("ddbnode_") {
-            let names = row.map(Quoting.identifier)
-            try? target.run("GRANT \(names[0]) TO \(names[1])\(row[2].isEmpty ? "" : "@" + names[2]) WITH ADMIN OPTION")
+        for account in try Account.list(on: record.connection)
+        where existing.contains(ImportedObjects.key(of: account)) && !account.user.hasPrefix("ddbnode_") {
+            for row in missing where [row[1], row[2]] == [account.user, account.host] {
+                try? target.run("GRANT \(Quoting.identifier(row[0])) TO \(account.quotedName) WITH ADMIN OPTION")
+            }
         }
     }
 
