@@ -83,10 +83,11 @@ class ChangeGenerator:
 
     def program(self) -> str:
         text = self.dice.choice(["'é'", "'😀'", "1"])
+        create = "CREATE OR REPLACE" + self.dice.choice(["", " DEFINER = mover@'127.0.0.1'"])
         return self.dice.choice([
-            f"CREATE OR REPLACE PROCEDURE {self.name('p')}() COMMENT 'größe' SELECT {text}", f"DROP PROCEDURE {self.name('p')}",
+            f"{create} PROCEDURE {self.name('p')}() COMMENT 'größe' SELECT {text}", f"DROP PROCEDURE {self.name('p')}",
             f"CREATE OR REPLACE FUNCTION {self.name('f')}(a ENUM('é')) RETURNS ENUM('é', 'b') DETERMINISTIC RETURN {text}",
-            f"CREATE OR REPLACE VIEW {self.name('w')} AS SELECT id, {text} AS `é` FROM {self.dice.choice([self.table(), 't0', 'w0'])}",
+            f"{create} VIEW {self.name('w')} AS SELECT id, {text} AS `é` FROM {self.dice.choice([self.table(), 't0', 'w0'])}",
             f"CREATE TRIGGER {self.name('g')} BEFORE INSERT ON {self.table()} FOR EACH ROW SET @seen = {text}", f"DROP TRIGGER {self.name('g')}",
             f"CREATE OR REPLACE EVENT {self.name('e')} ON SCHEDULE EVERY 1 DAY COMMENT 'é' DO SET @seen = {text}",
             f"ALTER EVENT {self.name('e')} {self.dice.choice(['DISABLE', 'ENABLE'])}", f"ALTER PROCEDURE {self.name('p')} SQL SECURITY INVOKER"])

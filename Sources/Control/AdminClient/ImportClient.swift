@@ -86,7 +86,7 @@ package struct ImportClient {
             case .copied:
                 "The cluster has a copy of \(source), and does not follow it. It refuses writes until the cutover."
             case .cutOver:
-                "The cutover is complete: the cluster accepts writes, and \(source) is read-only\(status.isReverse ? " and follows it" : ""). "
+                "The cutover is complete: the cluster accepts writes, and \(source) is read-only\(status.isReverse && status.problem == nil ? " and follows it" : ""). "
                     + "Writes were unavailable for \(status.cutoverMs?.description ?? "-") ms. End the import with ddbnode import finish."
             case .reverted:
                 "The source \(source) accepts writes again. The cluster refuses them until ddbnode import abort empties it."
@@ -228,7 +228,7 @@ extension ImportReport {
     fileprivate var isBusy: Bool { request != nil }
 
     fileprivate var progress: String {
-        var parts: [String] = [step ?? phase.rawValue]
+        var parts: [String] = [step ?? (phase.isActive ? phase.rawValue : "starting")]
         if let copiedBytes, let totalBytes {
             parts.insert(
                 "\(ByteSize.text(copiedBytes)) of about \(ByteSize.text(totalBytes)), \(secondsLeft?.description ?? "-") s left",

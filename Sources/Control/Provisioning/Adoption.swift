@@ -72,6 +72,10 @@ package struct Adoption {
         let changes: SettingChanges = SettingChanges(
             program: serverProgram, optionFile: defaultsFile.map(Installation.absolute))
         let oldValues: [String: String] = changes.oldValues()
+        // The server combines several lines of this option.
+        if options["optimizer_switch"] != nil {
+            options["optimizer_switch"] = oldValues["optimizer_switch"] ?? options["optimizer_switch"]
+        }
         try recoverIfCrashed(datadir, options, oldValues, isOtherSeries: upgrades && written != nil)
         let changed: [String] = changes.lines(from: oldValues, to: options, data: data)
         try move(datadir, options: options, config: configPath)
@@ -122,6 +126,11 @@ package struct Adoption {
                 "\(link) points to a table outside the data directory; create that table again without DATA DIRECTORY, or use ddbnode import"
             )
         }
+        if let link = Self.relativeLink(in: datadir) {
+            throw CommandFailure(
+                "\(link) is a relative link, which the move would break; replace it with its target, or make it absolute"
+            )
+        }
         guard !(data + "/").hasPrefix(datadir + "/") else {
             throw CommandFailure("--data must be outside --datadir", .usage)
         }
@@ -152,6 +161,17 @@ package struct Adoption {
         }
         return paths(in: datadir).lazy.filter { !FileTree.isSymbolicLink($0) }.flatMap(paths).first {
             $0.hasSuffix(".isl") || FileTree.isSymbolicLink($0)
+        }
+    }
+
+    private static func relativeLink(in datadir: String) -> String? {
+        ((try? FileIO.entryNames(in: datadir)) ?? []).map { datadir + "/" + $0 }.first { path in
+            var start: [CChar] = [0]
+            return readlink(path, &start, 1) == 1 && start[0] != 0x2F
+                && realpath(path, nil).map { target in
+                    defer { free(target) }
+                    return !String(cString: target).hasPrefix(datadir + "/")
+                } == true
         }
     }
 

@@ -6,7 +6,8 @@ import MariaDBServer
 struct SettingChanges {
     /// The server derives these from options that are listed.
     private static let derivedOptions: Set<String> = [
-        "slave_load_tmpdir", "back_log", "host_cache_size", "thread_cache_size", "max_relay_log_size",
+        "slave_load_tmpdir", "back_log", "host_cache_size", "thread_cache_size", "max_relay_log_size", "server_uid",
+        "version",
     ]
 
     let program: String?
@@ -31,6 +32,8 @@ struct SettingChanges {
             ]
         }
         new["max_connections"] = "sized by the node"
+        // The node starts the scheduler itself.
+        if options["event_scheduler"] != nil { new["event_scheduler"] = old["event_scheduler"] }
         let differing: [String] = old.keys.filter { old[$0] != new[$0] && !Self.derivedOptions.contains($0) }.sorted()
         func shown(_ value: String?, of name: String) -> String {
             guard let value else { return "unknown" }

@@ -73,9 +73,9 @@ final class ImportRecord {
     func list(_ key: Key) -> [String] { rows(key).first ?? [] }
     static func encode(_ list: [String]) -> String { CommandMessage.encode([list]) }
 
-    func notes(adding new: [String]) -> String {
+    func notes(adding new: [String], dropping isOutdated: (String) -> Bool = { _ in false }) -> String {
         var seen: Set<String> = []
-        let all = (list(.notes) + new).filter { seen.insert($0).inserted }
+        let all = (list(.notes).filter { !isOutdated($0) } + new).filter { seen.insert($0).inserted }
         return Self.encode(
             all.count > Self.notesMax ? all.prefix(Self.notesMax) + ["Further notes were omitted."] : all)
     }

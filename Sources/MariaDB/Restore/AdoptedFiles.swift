@@ -76,6 +76,12 @@ package struct AdoptedFiles {
                 ]
                 try run(programs.dump, arguments, on: server)
             }
+            let memoryTables: [String] = try Table.all(on: connection).filter { $0.engine == "MEMORY" }.map {
+                $0.database + "." + $0.name
+            }
+            try OperationFailure.catching { () throws(SystemError) in
+                try FileIO.write(Array(memoryTables.joined(separator: "\0").utf8), toFile: memoryTablesPath)
+            }
             try connection.run("DELETE FROM mysql.gtid_slave_pos", "COMMIT")
             return findings
         }
@@ -101,6 +107,8 @@ package struct AdoptedFiles {
     /// Counts the transactions that are not the node's own, which change nothing but its database `ddbnode`.
     /// Returns nil if the files cannot be read.
     package func clientTransactionCount(in binlogs: [String]) -> Int? {
+        let names: [UInt8] = (try? FileIO.readAll(memoryTablesPath, bytesMax: Self.dumpBytesMax)) ?? []
+        let memoryTables: [String] = names.split(separator: 0).map { String(decoding: $0, as: UTF8.self) }
         var count: Int = 0
         var isCounted: Bool = false
         for name in binlogs {
@@ -115,7 +123,7 @@ package struct AdoptedFiles {
                 offset += bytes.count
                 let result: Void? = try? splitter.feed(bytes) { event in
                     if EventHeader(event)?.type == .gtid { isCounted = false }
-                    guard !isCounted, Self.isFromClient(event) else { return }
+                    guard !isCounted, Self.isFromClient(event, memoryTables: memoryTables) else { return }
                     count += 1
                     isCounted = true
                 }
@@ -132,14 +140,20 @@ package struct AdoptedFiles {
         }
     }
 
-    private static func isFromClient(_ event: UnsafeRawBufferPointer) -> Bool {
+    /// - Parameter memoryTables: the node and its server empty these at every start.
+    private static func isFromClient(_ event: UnsafeRawBufferPointer, memoryTables: [String]) -> Bool {
         switch EventHeader(event)?.type {
         case .tableMap: return TableMap(event)?.name.database != "ddbnode"
         case .query:
             guard let query = QueryEvent(event) else { return true }
             let statement: LoggedStatement = LoggedStatement(query.sql, database: query.database, mode: .standard)
             let objects: [LoggedStatement.Object] = statement.effect.objects
-            let isOwnDDL: Bool = !objects.isEmpty && objects.allSatisfy { $0.database == "ddbnode" }
+            let isOwnDDL: Bool =
+                !objects.isEmpty
+                && objects.allSatisfy {
+                    $0.database == "ddbnode"
+                        || statement.verb == "truncate" && memoryTables.contains("\($0.database).\($0.table ?? "")")
+                }
             return !isOwnDDL && statement.summary != "FLUSH HOSTS" && ![.begin, .commit].contains(statement.kind)
         case .queryCompressed, .executeLoadQuery, .incident: return true
         default: return false
@@ -170,6 +184,8 @@ package struct AdoptedFiles {
     package func recover(index: String, base: String) throws(OperationFailure) {
         try withServer(adding: ["--log-bin=\(base)", "--log-bin-index=\(index)"]) { _ in }
     }
+
+    private var memoryTablesPath: String { savedDirectory + "/memory-tables" }
 
     private func dumpPath(_ table: String) -> String { "\(savedDirectory)/\(table).sql" }
 

@@ -7,7 +7,7 @@ runner=()
 if [ "${1:-}" = 11.8 ]; then runner=("$root/scripts/test/debian13.sh"); fi
 create_source
 old -e "SET gtid_domain_id = 3; INSERT INTO shop.visits VALUES (0, 0); SET GLOBAL gtid_strict_mode = 0, gtid_slave_pos = CONCAT(@@gtid_binlog_pos, ',5-5-5')"
-old -e "CREATE DEFINER = root@'::1' VIEW shop.orphan AS SELECT 1"
+old -e "CREATE DEFINER = root@'::1' VIEW shop.orphan AS SELECT 1; CREATE TABLE shop.cache (i INT) ENGINE=MEMORY"
 mkdir conf.d
 printf '[client]\nport = 1\n[mysqld]\nlog-bin = old-bin\nmax_connections = 500 # many\n!includedir %s/conf.d\n' "$work" >my.cnf
 printf '[mariadb]\nsql-mode = "ANSI_QUOTES"\nslow_query_log\nskip-host-cache\nno_such_option = 1\n[mysqld-5.5]\nsql-mode = ORACLE\n' >conf.d/50-server.cnf
@@ -27,6 +27,9 @@ inode=$(stat -c %i old/ibdata1)
 echo /elsewhere/shop/far.ibd >old/shop/far.isl
 refuse 'outside the data directory' "${adopt[@]}"
 rm old/shop/far.isl
+ln -s ../conf.d old/linked
+refuse 'relative link' "${adopt[@]}"
+rm old/linked
 
 if [ ${#runner[@]} -eq 0 ]; then
     "${adopt[@]}" >adopt.log

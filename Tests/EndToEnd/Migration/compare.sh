@@ -10,13 +10,19 @@ start_source
 { echo "SET sql_mode = '';"; cat "$root/Tests/EndToEnd/Migration/source.sql"; } | old
 old -e "CREATE USER mover IDENTIFIED BY 'mover secret', local@'127.0.0.1' IDENTIFIED BY 'p'; GRANT ALL ON *.* TO mover; GRANT SELECT ON shop.* TO local@'127.0.0.1';
     CREATE TABLE shop.exact (id INT PRIMARY KEY, vote ENUM('👍', '👎') COLLATE utf8mb4_bin NOT NULL DEFAULT '👎', ip BINARY(4) NOT NULL DEFAULT 0xC0A800FF)"
+old shop -e "CREATE DEFINER = u5 VIEW of_function AS SELECT doubled(1) AS n; GRANT EXECUTE ON FUNCTION doubled TO u5; GRANT SELECT ON of_function TO u5;
+    CREATE DEFINER = u5 VIEW of_view AS SELECT n FROM of_function; CREATE DEFINER = reading PROCEDURE of_role() DO 1;
+    SET timestamp = UNIX_TIMESTAMP() - 864000; CREATE USER aged IDENTIFIED BY 'p' PASSWORD EXPIRE INTERVAL 3 DAY; SET GLOBAL max_password_errors = 3"
 start_node 1
 eventually 60 ddbnode console "$work/node1" -e 'DO 1'
 start_node 2
 eventually 60 ddbnode console "$work/node2" -e 'SELECT 1'
 import() { timeout 200 ddbnode import "$1" "$work/node1" "${@:2}"; }
 unlogged() { old shop -e "SET sql_log_bin = 0, sql_mode = '', system_versioning_alter_history = KEEP; $1"; }
-import start "${from[@]}" >/dev/null
+old -e "INSERT INTO mysql.db (Host, Db, User) VALUES ('%', 'shop', 'u7')"
+refuse 'withholds what wider grants allow' import check "${from[@]}"
+old -e "DELETE FROM mysql.db WHERE Db = 'shop' AND User = 'u7'"
+expect 'max_password_errors is 3' import start "${from[@]}"
 expect 'equals the source' import verify
 
 say "compressed events, two-phase ALTER TABLE, latin1 and nondeterministic DDL"
@@ -66,3 +72,4 @@ for number in 0 1; do
         -e "SELECT 'a' || 'b', MONTHNAME('2020-01-01'), CURRENT_USER() FROM \"shop\".counter"
 done
 expect $'👍\tC0A800FF' new -uapp -p'app secret' -e 'INSERT INTO shop.exact (id) VALUES (1); SELECT vote, HEX(ip) FROM shop.exact'
+refuse 'SET PASSWORD' new -uaged -pp -e 'SELECT 1'

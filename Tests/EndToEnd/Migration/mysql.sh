@@ -31,6 +31,9 @@ CREATE TABLE hashed (id INT) CHARSET latin1 PARTITION BY KEY (id) PARTITIONS 2;
 CREATE TABLE indexed (s VARCHAR(9), KEY ((LOWER(s))));
 CREATE FUNCTION f(a INT) RETURNS VARCHAR(9) DETERMINISTIC RETURN 'x';
 CREATE FUNCTION g(a JSON) RETURNS BIGINT DETERMINISTIC RETURN 1;
+CREATE TRIGGER own BEFORE INSERT ON parent FOR EACH ROW SET @u = UUID_TO_BIN(UUID());
+CREATE PROCEDURE arrow() SELECT doc->>'$.k' FROM t;
+CREATE PROCEDURE plain(IN a INT) WITH w (n) AS (SELECT f(a)) SELECT ROW_NUMBER() OVER (ORDER BY n), CAST(n AS CHAR(3)), IF(n IN (1), NOW(), 2) FROM w;
 CREATE EVENT daily ON SCHEDULE EVERY 1 DAY DO DO 1;
 SET GLOBAL partial_revokes = ON, transaction_isolation = 'READ-COMMITTED';
 CREATE ROLE reading;
@@ -49,8 +52,8 @@ GRANT ALL ON shop.* TO app;
 SQL
 export DDBNODE_AUTHENTICATION=accounts
 start_cluster
-for text in 'functional index' "MySQL's roles"; do refuse "$text" ddbnode import check "$work/node1" "${from[@]}"; done
-old -e 'DROP TABLE shop.indexed; DROP ROLE reading'
+for text in 'functional index' "MySQL's roles" 'calls uuid_to_bin()' 'arrow'; do refuse "$text" ddbnode import check "$work/node1" "${from[@]}"; done
+old -e 'DROP TABLE shop.indexed; DROP ROLE reading; DROP TRIGGER shop.own; DROP PROCEDURE shop.arrow'
 for text in 'cannot move' 'becomes utf8mb4_uca1400_nopad_ai_ci' 'SRID 4326' 'global SELECT'; do expect "$text" ddbnode import check "$work/node1" "${from[@]}"; done
 ddbnode import start "$work/node1" "${from[@]}"
 old -e 'UPDATE shop.t SET id2 = 3 WHERE id = 2'

@@ -18,7 +18,8 @@ eventually 30 expect $((source_port + 1)) old -e 'SHOW SLAVE HOSTS'
 expect "lack the cluster's writes" import start "${from[@]}"
 refuse '--accept replicas' import cutover --yes --reverse
 import cutover --yes --reverse --accept replicas >/dev/null
-new shop -e 'CREATE TABLE seen (i INT); CREATE TRIGGER count_visit AFTER INSERT ON visits FOR EACH ROW INSERT INTO seen VALUES (1); CREATE VIEW w AS SELECT * FROM seen'
+new shop -e 'CREATE TABLE seen (i INT); CREATE TRIGGER count_visit AFTER INSERT ON visits FOR EACH ROW INSERT INTO seen VALUES (1); CREATE VIEW w AS SELECT * FROM seen;
+    CREATE FUNCTION one() RETURNS INT RETURN 1'
 notes=$(import revert --yes)
 for text in 'the locked account' 'rebuild them'; do expect "$text" echo "$notes"; done
 expect 1 old shop -e 'INSERT INTO visits VALUES (1, 1); SELECT COUNT(*) FROM w'

@@ -18,6 +18,8 @@ struct Account: Equatable, Sendable {
     /// The CREATE statement, and any that complete it.
     var login: [String] = []
     var grants: [Grant] = []
+    /// The Unix time from which the password's lifetime counts, or nil if the server has none.
+    var passwordTime: Int?
     /// What the conversion of a source's account has left out.
     var losses: [Loss] = []
 
@@ -49,10 +51,14 @@ struct Account: Equatable, Sendable {
 
     /// Returns the accounts without their statements, roles first.
     static func list(on server: BlockingConnection) throws(OperationFailure) -> [Account] {
-        try server.textRows(
-            "SELECT User, Host, \(server.isMariaDB ? "is_role" : "'N'"), plugin FROM mysql.user ORDER BY 3 DESC, 1, 2"
-        ).map {
-            Account(user: $0[0], host: $0[1], isRole: $0[2] == "Y", plugin: $0[3])
+        let rest: String =
+            server.isMariaDB
+            ? "is_role, plugin, JSON_VALUE(Priv, '$.password_last_changed') FROM mysql.user JOIN mysql.global_priv USING (User, Host)"
+            : "'N', plugin, UNIX_TIMESTAMP(password_last_changed) FROM mysql.user"
+        return try server.textRows("SELECT User, Host, \(rest) ORDER BY 3 DESC, 1, 2").map { row in
+            Account(
+                user: row[0], host: row[1], isRole: row[2] == "Y", plugin: row[3],
+                passwordTime: Int(row[4]).flatMap { $0 > 0 ? $0 : nil })
         }
     }
 
@@ -83,6 +89,31 @@ struct Account: Equatable, Sendable {
         }
     }
 
+    /// Finds the rows of the privilege tables that SHOW GRANTS omits, because somebody has inserted them directly.
+    static func unlistedGrants(on source: BlockingConnection) throws(OperationFailure) -> [Loss] {
+        let imported: [Account] = try list(on: source)
+        var losses: [Loss] = []
+        for table in ["db", "tables_priv", "procs_priv"] {
+            // Each of these tables begins with the columns Host, Db and User.
+            for row in try source.textRows("SELECT * FROM mysql.\(table)") {
+                let owner: Account? = imported.first { $0.user == row[2] && $0.host == row[0] }
+                let isEmpty: Bool = table == "db" && !row.dropFirst(3).contains("Y")
+                guard isEmpty ? owner?.isReserved != true : owner == nil else { continue }
+                let subject: String = "A row of mysql.\(table) for \(row[2])@\(row[0]) and the database \(row[1])"
+                losses.append(
+                    Loss(
+                        "\(row[2])@\(row[0]):unlisted-\(table):\(row[1])", of: "a row of mysql.\(table)",
+                        subject
+                            + (isEmpty
+                                ? " withholds what wider grants allow, which GRANT cannot express."
+                                : " belongs to no account, and is left out."),
+                        fix: "Replace it with GRANT statements for the single databases, and delete it.",
+                        isObstacle: isEmpty))
+            }
+        }
+        return losses
+    }
+
     mutating func read(from server: BlockingConnection) throws(OperationFailure) {
         grants = try server.textColumn("SHOW GRANTS FOR \(quotedName)").compactMap { Grant($0, grantee: user) }
         // A node lets everybody record the outcome of a transaction.
@@ -96,7 +127,7 @@ struct Account: Equatable, Sendable {
         where isLost: (Grant) -> Bool, _ reason: String, fix: String, isObstacle: Bool = false
     ) {
         for grant in grants where isLost(grant) {
-            let message: String = "The account \(quotedName) loses \(grant.description.prefix(120)). \(reason)"
+            let message: String = "The account \(quotedName) loses \(grant.summary). \(reason)"
             losses.append(
                 Loss(
                     "\(plainName):lost-\(grant.aspect)", of: "\(grant)", message, fix: fix, isObstacle: isObstacle))

@@ -52,7 +52,7 @@ struct Catalog: Sendable {
     func differences(in object: Object, from cluster: Catalog) -> [ImportDifference] {
         guard let expected = objects[object], let found = cluster.objects[object] else {
             let sides: [String] = [self, cluster].map {
-                $0.objects[object] == nil ? Self.absent : "the \(object.kind) exists"
+                $0.objects[object] == nil ? Self.absent : "this \(object.kind)"
             }
             return [ImportDifference("\(object.name):\(object.kind)", source: sides[0], cluster: sides[1])]
         }

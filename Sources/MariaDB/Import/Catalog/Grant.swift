@@ -63,6 +63,10 @@ struct Grant: Equatable, Sendable, CustomStringConvertible {
     private var option: String { isDelegable ? " WITH \(kind == .role ? "ADMIN" : "GRANT") OPTION" : "" }
     var description: String { object + option }
 
+    var summary: String {
+        privileges.count > 6 ? "\(privileges.prefix(5).joined(separator: ", ")) and others ON \(subject)" : description
+    }
+
     func grantSQL(to account: String) -> String {
         kind == .defaultRole ? "SET DEFAULT ROLE \(subject) FOR \(account)" : "GRANT \(object) TO \(account)\(option)"
     }

@@ -25,12 +25,23 @@ struct SourceSettings {
         "innodb_default_row_format", "innodb_ft_min_token_size", "innodb_ft_max_token_size",
         "innodb_ft_enable_stopword",
         "innodb_ft_server_stopword_table", "innodb_page_size", "innodb_strict_mode", "auto_increment_increment",
-        "auto_increment_offset", "autocommit", "init_connect",
+        "auto_increment_offset", "autocommit", "init_connect", "innodb_rollback_on_timeout",
+        "default_password_lifetime", "local_infile",
+        "secure_timestamp", "skip_show_database",
     ]
+    /// The variables that an operator has set, apart from paths.
     private static let chosenVariablesSQL: String = """
-        SELECT LOWER(VARIABLE_NAME) FROM information_schema.SYSTEM_VARIABLES WHERE VARIABLE_SCOPE = 'SESSION' \
-        AND GLOBAL_VALUE_ORIGIN IN ('SQL', 'CONFIG', 'COMMAND-LINE') AND COMMAND_LINE_ARGUMENT IS NOT NULL
+        SELECT LOWER(VARIABLE_NAME) FROM information_schema.SYSTEM_VARIABLES \
+        WHERE GLOBAL_VALUE_ORIGIN IN ('SQL', 'CONFIG', 'COMMAND-LINE') AND GLOBAL_VALUE NOT LIKE '%/%'
         """
+    /// Global variables with these beginnings concern the machine, its files or its logs.
+    private static let machinePrefixes: [String] = [
+        "innodb_", "aria_", "myisam_", "key_", "table_", "thread_pool_", "thread_cache_", "open_files", "host_cache",
+        "back_log", "query_cache_", "log_",
+        "general_log", "slow_query", "binlog_", "max_binlog", "expire_logs", "sync_", "relay_", "slave_", "replicate_",
+        "rpl_", "gtid_", "wsrep_", "ssl_",
+        "tls_", "performance_schema", "event_scheduler", "ft_", "read_only", "feedback",
+    ]
     private static let effectTimeoutMs: UInt64 = 5000
 
     private(set) var values: [String: String]
@@ -49,8 +60,11 @@ struct SourceSettings {
         if values["time_zone"] == "SYSTEM" { names.insert("system_time_zone") }
         guard source.isMariaDB else { return }
         names.formUnion(["innodb_autoinc_lock_mode", "completion_type"])
-        let chosen: [String] =
-            try source.textColumn(Self.chosenVariablesSQL) + target.textColumn(Self.chosenVariablesSQL)
+        let ofSessions: String = Self.chosenVariablesSQL + " AND VARIABLE_SCOPE = 'SESSION'"
+        let globals: [String] = try source.textColumn(Self.chosenVariablesSQL).filter {
+            !Self.machinePrefixes.contains(where: $0.hasPrefix)
+        }
+        let chosen: [String] = try globals + source.textColumn(ofSessions) + target.textColumn(ofSessions)
         names.formUnion(chosen.filter { $0 != "transaction_isolation" && refusal(of: $0) == nil })
     }
 

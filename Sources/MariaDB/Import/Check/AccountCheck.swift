@@ -33,6 +33,7 @@ struct AccountCheck {
         for warning in LocalLogins.warnings(for: accounts.map { ($0.user, $0.host) }) {
             findings.add(.warning, "account", warning.message, warning.fix)
         }
+        findings.add(try Account.unlistedGrants(on: source))
         try checkDefiners()
         if source.isMariaDB {
             try checkPlugins(accounts)

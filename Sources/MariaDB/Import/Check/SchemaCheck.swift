@@ -8,7 +8,10 @@ import SystemIO
 struct SchemaCheck {
     /// These errors say only that a trial table cannot be temporary.
     private static let trialErrors: Set<UInt32> = [1005, 1478, 4047]
-    private static let invalidViewError: UInt32 = 1356
+    /// A view lacks something that it reads, or a definer.
+    private static let invalidViewErrors: Set<UInt32> = [1356, 1449]
+    /// The server has taken a name for that of a stored function.
+    private static let storedFunctionErrors: Set<UInt32> = [1046, 1305, 1630]
 
     let source: BlockingConnection
     let target: BlockingConnection
@@ -60,6 +63,8 @@ struct SchemaCheck {
             if Conversion.isConverted(engine: table.engine) {
                 let wait =
                     "Writes to it wait while \(lockedMiB) MiB of such tables are read, at the start and at the cutover."
+                    + (["CSV", "ARCHIVE"].contains(table.engine)
+                        ? " After cutover --reverse, the old server cannot follow an UPDATE of it." : "")
                 findings.add(
                     .warning, "engine", "The table \(name) uses \(table.engine), and becomes InnoDB. \(wait)",
                     "ALTER TABLE \(name) ENGINE=InnoDB;")
@@ -135,6 +140,8 @@ struct SchemaCheck {
         // A server accepts what an earlier series of it has printed.
         let isForeign: Bool = !source.isMariaDB || source.versionNumber / 100 > target.versionNumber / 100
         try Definition.prepare(source)
+        // Without a default database, the server would not parse a program as far as its body.
+        try target.run("USE mysql")
         for var definition in try Definition.list(on: source) where definition.kind != .database {
             let isConverted: Bool = definition.kind == .table && engines[definition.qualifiedName] != "InnoDB"
             if definition.kind == .view { try checkView(definition) }
@@ -158,6 +165,7 @@ struct SchemaCheck {
                 warnOfFullText(in: definition)
             }
             try checkCreation(of: definition)
+            if isForeign, definition.kind.isProgram { try checkCalls(in: definition) }
         }
     }
 
@@ -166,11 +174,35 @@ struct SchemaCheck {
             try source.run("PREPARE probe FROM \(Quoting.stringLiteral("SELECT * FROM " + view.quotedName))")
         } catch {
             if error.isTransient { throw error }
-            guard error.number == Self.invalidViewError else { return }
+            guard Self.invalidViewErrors.contains(error.number) else { return }
             findings.add(
                 .warning, "view", "The \(view.label) refers to something that does not exist, so it may be left out.",
                 "Repair it or drop it.",
                 naming: "\(view.plainName):view")
+        }
+    }
+
+    /// The server accepts a program that calls an unknown function, and fails only when that runs.
+    private func checkCalls(in program: Definition) throws(OperationFailure) {
+        func isBuiltIn(_ name: String, on server: BlockingConnection) throws(OperationFailure) -> Bool {
+            do throws(OperationFailure) { try server.run("PREPARE probe FROM 'SELECT \(name)()'") } catch {
+                if error.isTransient { throw error }
+                return !Self.storedFunctionErrors.contains(error.number)
+            }
+            return true
+        }
+        let tokens: [DDLToken] = DDLToken.split(program.sql.bytes)
+        let calls: [Int] = tokens.indices.dropFirst().dropLast().filter {
+            tokens[$0 + 1].word == "(" && tokens[$0 - 1].word != "."
+        }
+        for name in Set(calls.map { tokens[$0].word }).sorted() where name.wholeMatch(of: /[a-z][a-z0-9_]*/) != nil {
+            // MySQL reserves some words that MariaDB takes for names, and reports a syntax error for them.
+            guard try !isBuiltIn(name, on: target), try isBuiltIn(name, on: source),
+                try source.syntaxError(in: Array("SELECT \(name)(1)".utf8)) == nil
+            else { continue }
+            findings.add(
+                .obstacle, "conversion", "The \(program.label) calls \(name)(), which the cluster's MariaDB lacks.",
+                "Change it on the source, or drop it and create it again after the cutover.")
         }
     }
 
@@ -248,7 +280,7 @@ extension BlockingConnection {
         // These are a syntax error, and an unknown parser, collation, data type or privilege.
         let numbers: Set<UInt32> = [1064, 1128, 1273, 4161, 1144]
         do throws(OperationFailure) {
-            try run("PREPARE probe FROM CONVERT(x'\(Digests.hex(sql))' USING utf8mb4)")
+            try run("SET @probe = CONVERT(x'\(Digests.hex(sql))' USING utf8mb4)", "PREPARE probe FROM @probe")
         } catch {
             if error.isTransient { throw error }
             return numbers.contains(error.number) ? error : nil

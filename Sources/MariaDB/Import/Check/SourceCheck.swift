@@ -84,7 +84,7 @@ struct SourceCheck {
         } else if !source.isMariaDB {
             findings.add(
                 .warning, "version",
-                "The source is MySQL \(source.version), which is copied but not followed. JSON columns become MariaDB's JSON type.",
+                "The source is MySQL \(source.version), which is copied but not followed. JSON columns become MariaDB's JSON type, whose values compare and sort as text.",
                 "Stop the writers before ddbnode import start. The cutover fails if the data has changed.")
         } else if source.versionNumber / 100 > target.versionNumber / 100 {
             findings.add(
@@ -156,7 +156,7 @@ struct SourceCheck {
             "SELECT name, 'loadable function' FROM mysql.func UNION SELECT Server_name, 'foreign server' FROM mysql.servers"
         return Set(try source.textRows(sql)).subtracting(try target.textRows(sql)).sorted { $0[0] < $1[0] }.map { row in
             Loss(
-                "\(row[0]):\(row[1].replacing(" ", with: "-"))", of: "the \(row[1]) exists",
+                "\(row[0]):\(row[1].replacing(" ", with: "-"))", of: "this \(row[1])",
                 "The import leaves out the \(row[1]) \(row[0]).",
                 fix: "Create it after the cutover, if the application needs it.")
         }

@@ -31,7 +31,11 @@ struct AccountCopy {
         for account in wanted where !account.isPublic && present[account.quotedName]?.login != account.login {
             // An installation leaves a PROXY grant for an account that it does not create, so even a new account is dropped first.
             // The server's message can quote a password hash.
-            guard let refusal = try Self.refusal(of: [account.dropSQL] + account.login, on: target) else { continue }
+            guard
+                let refusal = try Self.refusal(
+                    of: [account.dropSQL, "SET timestamp = \(account.passwordTime?.description ?? "DEFAULT")"]
+                        + account.login, on: target)
+            else { continue }
             notes.append(
                 "The account \(account.quotedName) was left out: the cluster refuses it with error \(refusal.number).")
         }
@@ -56,7 +60,7 @@ struct AccountCopy {
             guard let refusal = try Self.refusal(of: [grant.grantSQL(to: name)], on: target),
                 try Self.refusal(of: Self.detour(for: grant, to: name, refusal, roles: present), on: target) != nil
             else { continue }
-            notes.append("A grant of \(name) was left out (\(grant.description.prefix(120))): \(refusal).")
+            notes.append("A grant of \(name) was left out (\(grant.summary)): \(refusal).")
         }
         return notes
     }

@@ -24,11 +24,12 @@ struct InitialCopy {
             () throws(OperationFailure) in
             try Table.imported(from: source)
         }
-        let copy: ObjectCopy.Outcome = try ObjectCopy(image, spoiled: image.changed, from: source, cluster, progress)
-            .run(replacing: [])
-        progress.describe("copying accounts and settings")
-        var notes: [String] = try AccountCopy(cluster, record).run(from: source)
-        notes += try SourceSettings(source, cluster).copy(record) + copy.notes
+        let copy: ObjectCopy.Outcome = try ObjectCopy(
+            image, spoiled: image.changed, from: source, cluster, record, progress
+        )
+        .run(replacing: [])
+        progress.describe("copying the settings")
+        var notes: [String] = try SourceSettings(source, cluster).copy(record) + copy.notes
         notes += try SourceCheck.leftOut(from: source, to: record.connection).map {
             "The import has left out \($0.things), because \($0.reason)."
         }

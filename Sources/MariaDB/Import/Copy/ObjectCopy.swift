@@ -4,7 +4,7 @@ import CSystem
 import ClusterModel
 import ImportMachine
 
-/// Copies tables from an image of the source, and makes the cluster's programs equal to the image's.
+/// Copies tables from an image of the source, and makes the cluster's programs and accounts equal to the source's.
 final class ObjectCopy {
     struct Outcome {
         /// The tables that DDL has kept from being copied.
@@ -19,13 +19,14 @@ final class ObjectCopy {
     private var notes: [String] = []
     private let image: SourceImage
     private let cluster: TargetCluster
+    private let accounts: AccountCopy
     private let progress: ImportProgress
     private let source: BlockingConnection
     private let target: BlockingConnection
 
     init(
         _ image: SourceImage, spoiled: Set<QualifiedName>, from source: BlockingConnection, _ cluster: TargetCluster,
-        _ progress: ImportProgress
+        _ record: ImportRecord, _ progress: ImportProgress
     )
         throws(OperationFailure)
     {
@@ -33,6 +34,7 @@ final class ObjectCopy {
         self.spoiled = spoiled
         self.source = source
         self.cluster = cluster
+        accounts = AccountCopy(cluster, record)
         self.progress = progress
         target = try cluster.connect(.definitions)
         try target.adoptDDLDefaults(from: source.variables())
@@ -53,8 +55,11 @@ final class ObjectCopy {
         for sequence in sequences { try create(sequence) }
         try copySequences(sequences.map(\.qualifiedName))
         try copyTables()
-        progress.describe("creating routines, views, triggers and events")
+        progress.describe("creating accounts, routines, views, triggers and events")
+        // A program needs its definer, and a grant needs its program.
+        _ = try accounts.run(from: source)
         try renewPrograms()
+        notes += try accounts.run(from: source)
         return Outcome(spoiled: spoiled, readPositions: readPositions, notes: notes)
     }
 
@@ -178,8 +183,11 @@ final class ObjectCopy {
         try createViews(new.filter { $0.kind == .view })
     }
 
-    /// A view needs the views that it reads, so failed ones are repeated while any other succeeds.
+    /// A view needs the views that it reads and its definer's privileges on them, so failed ones are repeated while any other
+    /// succeeds.
     private func createViews(_ views: [Definition]) throws(OperationFailure) {
+        guard !views.isEmpty else { return }
+        _ = try accounts.run(from: source)
         var failed: [(view: Definition, error: OperationFailure)] = []
         for view in views {
             do throws(OperationFailure) { try view.create(on: target) } catch {

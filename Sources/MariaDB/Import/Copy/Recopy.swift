@@ -30,11 +30,12 @@ struct Recopy {
         if let follower, try !follower.follow(for: .seconds(5), until: image.snapshot.position) { return }
         // The image has no reliable definition of a table that DDL has named meanwhile.
         let spoiled: Set<QualifiedName> = stale.tables.subtracting(names).union(image.changed.intersection(names))
-        let copy: ObjectCopy.Outcome = try ObjectCopy(image, spoiled: spoiled, from: source, cluster, progress).run(
-            replacing: names)
+        let copy: ObjectCopy.Outcome = try ObjectCopy(image, spoiled: spoiled, from: source, cluster, record, progress)
+            .run(
+                replacing: names)
         follower?.objectsWereCopied(names)
-        _ = try AccountCopy(cluster, record).run(from: source)
         try stale.copyEnded(
-            spoiled: copy.spoiled, readPositions: copy.readPositions, with: [.notes: record.notes(adding: copy.notes)])
+            spoiled: copy.spoiled, readPositions: copy.readPositions,
+            with: [.notes: record.notes(adding: copy.notes) { $0.contains(" was left out") }])
     }
 }

@@ -211,7 +211,8 @@ final class Comparison {
                 names.contains($0.quotedName) || !existing.contains(ImportedObjects.key(of: $0))
             }
             let found: [ImportDifference] = Catalog(wanted).differences(from: Catalog(present))
-            accountDifferences = found + wanted.flatMap(\.losses).map(\.difference)
+            accountDifferences =
+                found + (try wanted.flatMap(\.losses) + Account.unlistedGrants(on: source)).map(\.difference)
             guard let follower, found.contains(where: { !$0.isAmong(allowed) }) else { return }
             _ = try follower.catchUp(within: Self.catchUpLimit)
             guard follower.changes.hasAccounts else { return }

@@ -7,9 +7,11 @@ import SystemIO
 /// Makes the source a stock replica of the cluster, so that applications can go back to it.
 struct ReverseReplication {
     /// A replica skips transactions with its own server ID, and no node's ID ends in the byte 255. The source's earlier
-    /// GTIDs may be higher than the cluster's, and it lacks the node's own tables.
+    /// GTIDs may be higher than the cluster's, it lacks the node's own tables, and it would refuse a function that does not call
+    /// itself deterministic.
     static let settings: KeyValuePairs<String, String> = [
         "server_id": "2147483647", "gtid_strict_mode": "OFF", "replicate_wild_ignore_table": "ddbnode.%",
+        "log_bin_trust_function_creators": "ON",
     ]
     static let dropAccountSQL: String = "DROP USER IF EXISTS \(user)"
     private static let user: String = TargetCluster.reverseUser
@@ -168,12 +170,16 @@ struct ReverseReplication {
 
     /// Returns nil while the source replicates.
     static func problem(of source: BlockingConnection) throws(OperationFailure) -> String? {
-        // These are Slave_IO_Running, Slave_SQL_Running, Last_IO_Errno and Last_SQL_Errno. The messages can quote rows.
-        guard let row = try source.textRows("SHOW SLAVE STATUS").first, row.count > 36 else {
+        // These are Slave_IO_Running, Slave_SQL_Running, Last_IO_Errno and Last_SQL_Errno, each error before its message.
+        guard let row = try source.textRows("SHOW SLAVE STATUS").first, row.count > 37 else {
             return "its replication has been reset"
         }
         guard row[10] != "Yes" || row[11] != "Yes" else { return nil }
-        return "its replication does not run (I/O error \(row[34]), SQL error \(row[36])); see SHOW SLAVE STATUS there"
+        let error: Int = row[36] == "0" ? 34 : 36
+        // The statement that may follow the message can contain a password.
+        let message: Substring = row[error + 1].split(separator: ". Query: ").first?.prefix(300) ?? ""
+        return "its replication does not run"
+            + (row[error] == "0" ? "; run START SLAVE there" : ": \(message) (error \(row[error]))")
     }
 
     /// Waits until the cluster's running writes have ended and the source has applied them all. The cluster must refuse
