@@ -175,7 +175,6 @@ struct SourceCheck {
                 "accounts", try Account.list(on: source).filter(\.isReserved).map(\.quotedName),
                 "they belong to the source's installation"
             ),
-
             (
                 "objects",
                 Set(try source.textColumn(systemObjects)).subtracting(try target.textColumn(systemObjects)).sorted(),

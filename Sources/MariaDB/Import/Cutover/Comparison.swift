@@ -105,7 +105,8 @@ final class Comparison {
             try completeCopy()
             try compareOnce()
         }
-        guard isFinal else { return }
+        // The next update compares the definitions again.
+        guard isFinal else { return definitionDifferences = [] }
         let names: String = (pendingTables ?? []).map(\.quoted).sorted().prefix(10).joined(separator: ", ")
         throw OperationFailure(
             "DDL on the source keeps changing \(names.isEmpty ? "its programs" : names); pause that, and try again")
