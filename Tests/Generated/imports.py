@@ -54,6 +54,8 @@ def dump(socket: Path, without: set[str]) -> list[bytes]:
             table = table.replace(b" USING HASH", b"")
         if re.search(rb"ENGINE=(MyISAM|Aria|MEMORY)", table):
             table = re.sub(rb"(ENGINE ?= ?)(MyISAM|Aria|MEMORY)", rb"\1InnoDB", STORAGE_WORDS.sub(b"", table))
+            # InnoDB has no counter without a column for it.
+            table = table if re.search(rb" AUTO_INCREMENT\b(?!=)", table) else re.sub(rb" AUTO_INCREMENT=\d+", b"", table)
         return table
 
     lines: list[bytes] = []

@@ -219,12 +219,16 @@ struct SchemaCheck {
     /// Lets the cluster's server judge the definition. A temporary table cannot have every feature, so only the syntax of
     /// those is checked.
     private func checkCreation(of definition: Definition) throws(OperationFailure) {
-        try target.run(
-            "SET SESSION sql_mode=\(Quoting.stringLiteral(definition.session["sql_mode"].map(Self.parsingModes) ?? ""))"
-        )
-        defer { try? target.run("SET SESSION sql_mode=''") }
-        var refusal: OperationFailure? = try target.syntaxError(
-            in: definition.table?.statement(named: definition.quotedName) ?? definition.sql.bytes)
+        var refusal: OperationFailure?
+        do throws(OperationFailure) {
+            try target.run("SET SESSION sql_mode=\(Quoting.stringLiteral(definition.session["sql_mode"] ?? ""))")
+            refusal = try target.syntaxError(
+                in: definition.table?.statement(named: definition.quotedName) ?? definition.sql.bytes)
+        } catch {
+            if error.isTransient { throw error }
+            refusal = error
+        }
+        try target.run("SET SESSION sql_mode=''")
         if refusal == nil, var table = definition.table {
             table.removeForeignKeys()
             table.removeDefaultsFromSequences()
@@ -250,12 +254,6 @@ struct SchemaCheck {
             .obstacle, "conversion", "The \(definition.label) cannot be created on \(refusal).",
             hasExpression
                 ? "Replace its functional index with an index on a generated column." : "Change it on the source.")
-    }
-
-    private static func parsingModes(_ modes: String) -> String {
-        modes.split(separator: ",").filter {
-            ["ANSI_QUOTES", "ORACLE", "PIPES_AS_CONCAT", "IGNORE_SPACE"].contains($0)
-        }.joined(separator: ",")
     }
 
     /// Returns false for an error that InnoDB's own limits do not explain.

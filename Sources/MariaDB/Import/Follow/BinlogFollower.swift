@@ -38,17 +38,14 @@ final class BinlogFollower {
     var changes: SourceBinlog.Changes = SourceBinlog.Changes()
 
     init(_ cluster: TargetCluster, _ record: ImportRecord) throws(OperationFailure) {
-        guard let position = SourcePosition(record[.position]) else {
-            throw OperationFailure("the import has no position; run ddbnode import abort")
-        }
         self.cluster = cluster
         self.record = record
         stale = try StaleObjects(cluster, record)
-        batchEnd = (position, UInt32(record[.fileCreated]))
+        batchEnd = try Self.recordedEnd(in: record)
         source = try record.source(cluster).connect()
         rows = try RowApplier(target: record.connection, source: source)
         clockOffset = (Int(try source.textValue("SELECT UNIX_TIMESTAMP()")) ?? 0) - time(nil)
-        binlog = try SourceBinlog(record.source(cluster), at: position, fileCreated: batchEnd.fileCreated)
+        binlog = try SourceBinlog(record.source(cluster), at: batchEnd.position, fileCreated: batchEnd.fileCreated)
     }
 
     /// Applies at least until the deadline or the position, and returns between transactions with everything committed.
@@ -59,14 +56,54 @@ final class BinlogFollower {
     {
         let deadline = ContinuousClock.now + duration
         var hasArrived: Bool { goal.map { binlog.translator.position >= $0 } ?? false }
-        while binlog.translator.isInTransaction || !hasArrived && ContinuousClock.now < deadline {
-            for step in try binlog.nextSteps() { try perform(step) }
-        }
-        try commit()
+        var isRepeating: Bool = false
+        repeat {
+            do throws(OperationFailure) {
+                while binlog.translator.isInTransaction || !hasArrived && ContinuousClock.now < deadline {
+                    for step in try binlog.nextSteps() { try perform(step) }
+                }
+                try commit()
+                isRepeating = false
+            } catch {
+                guard let remedy = rows.remedy else { throw error }
+                try rewind(with: remedy)
+                isRepeating = true
+            }
+        } while isRepeating
         try stale.followerReached(batchEnd.position)
         let isDue: Bool = hasArrived || lastAccountCopy.map { $0.duration(to: .now) > Self.accountsInterval } ?? true
         if areAccountsStale, isDue { try copyAccounts() }
         return hasArrived
+    }
+
+    /// Returns to the recorded position.
+    private func rewind(with remedy: RowApplier.Remedy) throws(OperationFailure) {
+        try record.connection.run("ROLLBACK")
+        if case .copy(let table) = remedy {
+            try stale.add([table])
+            let note: String =
+                "\(table.quoted) was copied again, because a virtual column has hidden a changed row. Give it a primary key."
+            try record.commit([.notes: record.notes(adding: [note])])
+            objectsWereCopied(stale.tables)
+        }
+        batch = []
+        current = []
+        batchBytes = 0
+        currentBytes = 0
+        isTransactionOpen = false
+        batchEnd = try Self.recordedEnd(in: record)
+        binlog = try SourceBinlog(record.source(cluster), at: batchEnd.position, fileCreated: batchEnd.fileCreated)
+        rows = try RowApplier(target: record.connection, source: source)
+        if case .separateTables = remedy { rows.separatesTables = true }
+    }
+
+    private static func recordedEnd(in record: ImportRecord) throws(OperationFailure) -> (
+        position: SourcePosition, fileCreated: UInt32?
+    ) {
+        guard let position = SourcePosition(record[.position]) else {
+            throw OperationFailure("the import has no position; run ddbnode import abort")
+        }
+        return (position, UInt32(record[.fileCreated]))
     }
 
     /// Applies all that the source has now, unless that takes longer.
@@ -167,8 +204,6 @@ final class BinlogFollower {
         var changes: [ImportRecord.Key: String] = [.position: position, .fileCreated: created]
         if !notes.isEmpty { changes[.notes] = record.notes(adding: notes.sorted()) }
         try record.commit(changes)
-        // A new follower is often one that repeats a failure.
-        if !batch.isEmpty { rows.separatesTables = false }
         batch = []
         batchBytes = 0
         notes = []
@@ -179,11 +214,6 @@ final class BinlogFollower {
     private func send(_ steps: [BinlogTranslator.Step]) throws(OperationFailure) {
         if !isTransactionOpen { try record.connection.run("START TRANSACTION") }
         isTransactionOpen = true
-        do throws(OperationFailure) { try rows.send(steps, after: record[.position]) } catch {
-            guard let table = rows.missedTable else { throw error }
-            try record.connection.run("ROLLBACK")
-            try stale.add([table])
-            throw error
-        }
+        try rows.send(steps, after: record[.position])
     }
 }

@@ -4,6 +4,13 @@ import ClusterModel
 
 /// Sends row events and savepoints to the master's database, in its open transaction.
 struct RowApplier {
+    enum Remedy {
+        /// The changes must be sent table by table, which shows the one that fails.
+        case separateTables
+        /// The failure does not show that the table differs, and a new copy gets past it.
+        case copy(QualifiedName)
+    }
+
     private static let causes: [(numbers: [UInt32], cause: String)] = [
         ([1032, 1062], "its rows differ from the source's, as after a write with sql_log_bin=0"),
         (
@@ -19,8 +26,8 @@ struct RowApplier {
     private let movesEndOfTime: Bool
     /// The index of each table's `row_end`, or nil if it is not system-versioned.
     private var endColumns: [QualifiedName: Int?] = [:]
-    /// The table of the last failure, if that does not show that the table differs. A new copy gets past it.
-    private(set) var missedTable: QualifiedName?
+    /// What a repetition of the last failed changes needs, if one can help.
+    private(set) var remedy: Remedy?
 
     init(target: BlockingConnection, source: BlockingConnection) throws(OperationFailure) {
         self.target = target
@@ -29,7 +36,7 @@ struct RowApplier {
     }
 
     /// Whether each table gets its own statements, so that an error names the right one.
-    var separatesTables: Bool = true
+    var separatesTables: Bool = false
 
     mutating func schemaChanged() { endColumns = [:] }
 
@@ -106,15 +113,12 @@ struct RowApplier {
         }
         do throws(OperationFailure) { try target.run(bytes: statement) } catch {
             if error.isTransient { throw error }
-            // A new follower sends the same changes table by table.
-            guard tables.count == 1, let table = tables.first else { throw .transient("\(subject) fails: \(error)") }
-            if error.number == 1032, try searchesByVirtualColumn(table) {
-                missedTable = table
-                throw .transient(
-                    "\(subject) does not find its row by a virtual column, so the table is copied again; give it a primary key"
-                )
-            }
             let failure: OperationFailure = error.explaining("\(subject) fails")
+            guard tables.count == 1, let table = tables.first else {
+                remedy = .separateTables
+                throw failure
+            }
+            if error.number == 1032, try searchesByVirtualColumn(table) { remedy = .copy(table) }
             if Self.fullDiskErrors.contains(error.number) {
                 throw failure.adding("free some space on the master's disk")
             }
