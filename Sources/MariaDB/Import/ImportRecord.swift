@@ -73,6 +73,9 @@ final class ImportRecord {
     func list(_ key: Key) -> [String] { rows(key).first ?? [] }
     static func encode(_ list: [String]) -> String { CommandMessage.encode([list]) }
 
+    /// Every copy of the programs and the accounts replaces these notes.
+    static func isAboutRefusedObject(_ note: String) -> Bool { note.contains(" was left out") }
+
     func notes(adding new: [String], dropping isOutdated: (String) -> Bool = { _ in false }) -> String {
         var seen: Set<String> = []
         let all = (list(.notes).filter { !isOutdated($0) } + new).filter { seen.insert($0).inserted }

@@ -36,6 +36,6 @@ struct Recopy {
         follower?.objectsWereCopied(names)
         try stale.copyEnded(
             spoiled: copy.spoiled, readPositions: copy.readPositions,
-            with: [.notes: record.notes(adding: copy.notes) { $0.contains(" was left out") }])
+            with: [.notes: record.notes(adding: copy.notes, dropping: ImportRecord.isAboutRefusedObject)])
     }
 }

@@ -32,6 +32,8 @@ struct DefinitionApplier {
                 return try stale.add(tables)
             }
         }
+        // A view that could not be created may have lacked what this statement makes.
+        if record.list(.notes).contains(where: ImportRecord.isAboutRefusedObject) { try stale.add([]) }
         try record.commit([.pendingStatement: ImportRecord.encode([key])])
         do throws(OperationFailure) { try run(statement) } catch {
             if error.isTransient { throw error }
