@@ -12,6 +12,7 @@ enum Counters {
         let values: [String]
         let isSequence: Bool
         let tableBytes: Int
+        let options: String
     }
 
     /// The server rebuilds a table with a long unique key to change its counter. Writes must not wait for a larger one.
@@ -52,7 +53,11 @@ enum Counters {
             } else if let next = UInt64(counter.values[0]) {
                 let algorithm: String = counter.tableBytes > rebuiltBytesMax ? ", ALGORITHM=NOCOPY" : ""
                 let limits: String = "SET STATEMENT lock_wait_timeout=1, system_versioning_alter_history=KEEP FOR"
-                try? target.run("\(limits) ALTER TABLE \(name.quoted) AUTO_INCREMENT=\(next)\(algorithm)")
+                // The server drops this option from a table unless the statement repeats it.
+                let kept: String =
+                    ours[name]?.options.split(separator: " ").first { $0.hasPrefix("page_checksum=") }.map { ", \($0)" }
+                    ?? ""
+                try? target.run("\(limits) ALTER TABLE \(name.quoted) AUTO_INCREMENT=\(next)\(kept)\(algorithm)")
             }
         }
         ours = try read(on: target)
@@ -69,7 +74,8 @@ enum Counters {
         var counters: [QualifiedName: Counter] = [:]
         let rows: [[String]] = try server.textRows(
             """
-            SELECT TABLE_SCHEMA, TABLE_NAME, TABLE_TYPE, AUTO_INCREMENT, DATA_LENGTH + INDEX_LENGTH FROM information_schema.TABLES \
+            SELECT TABLE_SCHEMA, TABLE_NAME, TABLE_TYPE, AUTO_INCREMENT, DATA_LENGTH + INDEX_LENGTH, CREATE_OPTIONS \
+            FROM information_schema.TABLES \
             WHERE \(Table.isImported("TABLE_SCHEMA")) AND TABLE_TYPE <> 'VIEW' AND (AUTO_INCREMENT IS NOT NULL OR TABLE_TYPE = 'SEQUENCE')
             """)
         for row in rows {
@@ -77,7 +83,8 @@ enum Counters {
             let isSequence: Bool = row[2] == "SEQUENCE"
             let values: [String] =
                 isSequence ? try server.textRows("SELECT * FROM \(name.quoted)").first ?? [""] : [row[3]]
-            counters[name] = Counter(values: values, isSequence: isSequence, tableBytes: Int(row[4]) ?? 0)
+            counters[name] = Counter(
+                values: values, isSequence: isSequence, tableBytes: Int(row[4]) ?? 0, options: row[5])
         }
         return counters
     }
