@@ -20,7 +20,8 @@ eventually 60 ddbnode console "$work/node2" -e 'SELECT 1'
 import() { timeout 200 ddbnode import "$1" "$work/node1" "${@:2}"; }
 unlogged() { old shop -e "SET sql_log_bin = 0, sql_mode = '', system_versioning_alter_history = KEEP; $1"; }
 old -e "INSERT INTO mysql.db (Host, Db, User) VALUES ('%', 'shop', 'u7')"
-refuse 'withholds what wider grants allow' import check "${from[@]}"
+old -e 'CREATE TABLE shop.hashed (id INT AUTO_INCREMENT PRIMARY KEY, n INT, UNIQUE (n) USING HASH)'
+for text in 'withholds what wider grants allow' 'the counter of `shop`.`hashed`'; do refuse "$text" import check "${from[@]}"; done
 old -e "DELETE FROM mysql.db WHERE Db = 'shop' AND User = 'u7'"
 expect 'max_password_errors is 3' import start "${from[@]}"
 expect 'equals the source' import verify

@@ -40,6 +40,7 @@ struct SchemaCheck {
         try checkCollations()
         if source.isMariaDB {
             try checkCascades(into: tables.filter { !$0.period.isEmpty })
+            try checkHashKeys()
         } else {
             try checkMembers()
         }
@@ -129,6 +130,21 @@ struct SchemaCheck {
                 "Rows that a cascade changes in the system-versioned table \(table.quotedName) get other times on each server.",
                 "Make its foreign keys RESTRICT, and change the rows with statements or a trigger.",
                 naming: "\(table.qualifiedName):history")
+        }
+    }
+
+    /// Any ALTER TABLE has this effect, also the one with which `Counters` corrects a counter.
+    private func checkHashKeys() throws(OperationFailure) {
+        let hashed: [QualifiedName] = try source.textRows(
+            "SELECT DISTINCT TABLE_SCHEMA, TABLE_NAME FROM information_schema.STATISTICS WHERE INDEX_TYPE = 'HASH' AND \(Table.isImported("TABLE_SCHEMA"))"
+        ).map { QualifiedName(database: $0[0], table: $0[1]) }
+        let hasCounter: String =
+            "SELECT AUTO_INCREMENT IS NOT NULL AND ENGINE <> 'MEMORY' FROM information_schema.TABLES"
+        for table in hashed where try source.textValue("\(hasCounter) WHERE \(table.catalogCondition)") == "1" {
+            findings.add(
+                .warning, "hash-key",
+                "If the cutover corrects the counter of \(table.quoted), each USING HASH key that fits a B-tree becomes a plain unique key.",
+                "Such a key refuses the same rows, so applications need no change.")
         }
     }
 
