@@ -20,7 +20,7 @@ struct Account: Equatable, Sendable {
     var grants: [Grant] = []
     /// The Unix time from which the password's lifetime counts, or nil if the server has none.
     var passwordTime: Int?
-    /// What the conversion of a source's account has left out.
+    /// The grants and credentials that the conversion has left out.
     var losses: [Loss] = []
 
     var quotedName: String {

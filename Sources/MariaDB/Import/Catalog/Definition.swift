@@ -22,7 +22,7 @@ struct Definition: Sendable {
     let name: String
     /// The table of a trigger.
     var triggerTable: String?
-    /// What the statement does not show: a trigger's rank, a database's collation, and that of a program's database at
+    /// The statement omits these values: a trigger's rank, a database's collation, and that of a program's database at
     /// its creation.
     var attributes: [String: String] = [:]
     /// Session variables and their values.

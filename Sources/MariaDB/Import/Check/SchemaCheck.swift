@@ -133,7 +133,7 @@ struct SchemaCheck {
         }
     }
 
-    /// Any ALTER TABLE has this effect, also the one with which `Counters` corrects a counter.
+    /// The ALTER TABLE with which `Counters` corrects a counter turns a short hash key into a B-tree.
     private func checkHashKeys() throws(OperationFailure) {
         let hashed: [QualifiedName] = try source.textRows(
             "SELECT DISTINCT TABLE_SCHEMA, TABLE_NAME FROM information_schema.STATISTICS WHERE INDEX_TYPE = 'HASH' AND \(Table.isImported("TABLE_SCHEMA"))"

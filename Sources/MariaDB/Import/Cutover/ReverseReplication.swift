@@ -21,7 +21,7 @@ struct ReverseReplication {
     private let target: BlockingConnection
     private let address: NodeAddress
     private let password: String
-    /// What the operator must know about the source's own replicas.
+    /// The warnings about the source's own replicas.
     let notes: [String]
 
     init(_ cluster: TargetCluster, _ source: BlockingConnection, _ record: ImportRecord, accepted: [String])

@@ -34,7 +34,7 @@ final class BinlogFollower {
     private var lastAccountCopy: ContinuousClock.Instant?
     /// Nil until the first transaction or heartbeat.
     private(set) var lagMs: Int?
-    /// What has been followed since the owner last reset this.
+    /// The changes that the follower has read since its owner last reset this.
     var changes: SourceBinlog.Changes = SourceBinlog.Changes()
 
     init(_ cluster: TargetCluster, _ record: ImportRecord) throws(OperationFailure) {

@@ -26,7 +26,7 @@ struct RowApplier {
     private let movesEndOfTime: Bool
     /// The index of each table's `row_end`, or nil if it is not system-versioned.
     private var endColumns: [QualifiedName: Int?] = [:]
-    /// What a repetition of the last failed changes needs, if one can help.
+    /// The step that must precede a retry of the last failed changes. It is nil if a retry cannot help.
     private(set) var remedy: Remedy?
 
     init(target: BlockingConnection, source: BlockingConnection) throws(OperationFailure) {

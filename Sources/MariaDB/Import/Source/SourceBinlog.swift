@@ -3,7 +3,7 @@ import BlockingClient
 
 /// The source's binlog from one position on, as steps.
 struct SourceBinlog {
-    /// What a range of the binlog has changed.
+    /// A summary of the changes in a range of the binlog.
     struct Changes {
         /// The tables that DDL has named.
         var tables: Set<QualifiedName> = []
