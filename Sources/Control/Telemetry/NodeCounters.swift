@@ -26,6 +26,7 @@ package struct LoopCounters: Sendable {
     /// The statement totals, indexed by the raw value of `StatementGroup`.
     package var statementsByGroup = StatementGroup.allCases.map { _ in StatementCounters() }
     package var slowStatementCount = 0
+    package var directStatementCount: Int = 0
     /// The transactions that were lost with a master, by whether their replay succeeded.
     package var completedReplayCount = 0, failedReplayCount = 0
     /// How late the event loop's timer fired, sampled once a second.
@@ -36,6 +37,7 @@ package struct LoopCounters: Sendable {
     package mutating func add(_ other: LoopCounters) {
         for group in statementsByGroup.indices { statementsByGroup[group].add(other.statementsByGroup[group]) }
         slowStatementCount += other.slowStatementCount
+        directStatementCount += other.directStatementCount
         completedReplayCount += other.completedReplayCount
         failedReplayCount += other.failedReplayCount
         timerDelays.add(other.timerDelays)

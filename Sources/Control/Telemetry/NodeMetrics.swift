@@ -144,6 +144,7 @@ package struct NodeMetrics: Sendable {
         out.writeCounters("statement_rows", "Rows returned or changed by statements.", groups.map { ($0, $1.rowCount) })
         out.writeCounters("statements_forwarded", "Statements forwarded to the master.", groups.map { ($0, $1.forwardedCount) })
         out.writeCounters("slow_statements", "Statements that took log.slowMs or longer.", [("", all.slowStatementCount)])
+        out.writeCounters("direct_statements", "Statements of this node's clients that took the direct path.", [("", all.directStatementCount)])
         out.writeCounters("replays_completed", "Transactions that continued on a new master.", [("", all.completedReplayCount)])
         out.writeCounters("replays_failed", "Transactions whose replay on a new master failed.", [("", all.failedReplayCount)])
         out.writeGauge("sessions", "Connected clients.", nodeReport.clientCount)

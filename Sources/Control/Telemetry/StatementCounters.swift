@@ -25,6 +25,8 @@ package struct StatementMeasurement: Sendable {
     package var hasFailed = false
     /// Whether a slave forwarded the statement to the master.
     package var isForwarded = false
+    /// Whether a standing decision has routed the statement.
+    package var isDirect: Bool = false
 
     package init() {}
 }

@@ -20,6 +20,8 @@ package protocol ResultSink<Failure>: AnyObject {
     /// Called at the start of a result set.
     func columns(_ columns: [ColumnDefinition])
     func row(_ row: borrowing ResultRow)
+    /// Receives several rows at once. A connection passes them only to a sink that `acceptsPieces`.
+    func rows(_ rows: RowPackets)
     /// Receives a piece of a row that is too large for one iteration of the event loop.
     func piece(_ piece: PayloadChunk)
     /// Whether the sink accepts large rows in pieces. Otherwise it receives them whole.
@@ -41,6 +43,7 @@ package protocol ResultSink<Failure>: AnyObject {
 extension ResultSink {
     package func columns(_ columns: [ColumnDefinition]) {}
     package func row(_ row: borrowing ResultRow) {}
+    package func rows(_ rows: RowPackets) { rows.forEach { row(ResultRow(payload: $0)) } }
     package func piece(_ piece: PayloadChunk) {}
     package var acceptsPieces: Bool { false }
     package var isFull: Bool { false }

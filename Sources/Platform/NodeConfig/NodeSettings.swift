@@ -254,6 +254,7 @@ package struct SessionSettings: Sendable, Equatable {
     package var allowsMultiStatements = false
     /// Whether statements may access the server's files. Valid only on a master.
     package var allowsFileAccess = false
+    package var usesDirectPath: Bool = true
 }
 
 /// Settings for replication from the master to slaves.

@@ -41,6 +41,9 @@ package enum ClientCommand: Equatable, Sendable {
         package var attributes: [UInt8] = []
     }
 
+    /// Whether the code is that of COM_QUERY or COM_STMT_EXECUTE.
+    package static func runsStatement(code: UInt8) -> Bool { code == 0x03 || code == 0x17 }
+
     package init(payload: UnsafeRawBufferPointer, capabilities: Capabilities) {
         guard let code = payload.first else {
             self = .unknown(0)

@@ -17,6 +17,17 @@ package enum Packet {
     package static let headerBytes = 4
     /// A packet of exactly this length indicates that the payload continues in the next packet.
     package static let payloadBytesMax = 0xff_ffff
+
+    /// Returns the payload's length from the header at `offset`.
+    static func length(in bytes: UnsafeRawBufferPointer, at offset: Int) -> Int {
+        Int(bytes[offset]) | Int(bytes[offset + 1]) << 8 | Int(bytes[offset + 2]) << 16
+    }
+
+    /// Returns the payload and the sequence number if `bytes` is exactly one packet, and that packet is not empty.
+    package static func single(in bytes: UnsafeRawBufferPointer) -> (payload: UnsafeRawBufferPointer, sequence: UInt8)? {
+        guard bytes.count > headerBytes, bytes.count < payloadBytesMax, length(in: bytes, at: 0) == bytes.count - headerBytes else { return nil }
+        return (UnsafeRawBufferPointer(rebasing: bytes[headerBytes...]), bytes[headerBytes - 1])
+    }
 }
 
 /// A chunk of a payload that is delivered as it arrives.
@@ -67,6 +78,9 @@ package struct PacketReader: Sendable {
     /// The allocated buffer capacity in bytes, whether in use or free.
     package var allocatedBytes: Int { buffer.capacity + multiPacketPayload.capacity }
 
+    /// Whether the next byte from the connection begins a payload.
+    package var isEmpty: Bool { readOffset == buffer.count && !isReassembling && chunkedPayload == nil }
+
     /// Removes and returns the bytes that were received but not yet delivered.
     package mutating func drainRemainingBytes() -> [UInt8] {
         defer {
@@ -79,7 +93,7 @@ package struct PacketReader: Sendable {
     /// Appends bytes received from the connection.
     package mutating func append(_ bytes: UnsafeRawBufferPointer) {
         discardConsumedBytes()
-        buffer.append(contentsOf: bytes)
+        buffer.append(bytes: bytes)
     }
 
     /// Calls `body` with the next payload and the sequence number of its last packet. Returns nil if the payload is incomplete.
@@ -121,6 +135,18 @@ package struct PacketReader: Sendable {
         guard buffer.count - readOffset - Packet.headerBytes >= wholeBytesMax else { return nil }
         readOffset += Packet.headerBytes
         return deliverChunk(PartialPayload(packetBytes: count, left: count, bytes: count), isFirst: true, body)
+    }
+
+    /// Delivers the rows that come next, if any are complete.
+    package mutating func deliverRows(_ format: RowPackets.Format, _ body: (RowPackets) -> Void) -> Bool {
+        guard chunkedPayload == nil, !isReassembling else { return false }
+        let count: Int = buffer.withUnsafeBytes { [readOffset] in
+            guard let rows = RowPackets(leading: UnsafeRawBufferPointer(rebasing: $0[readOffset...]), format) else { return 0 }
+            body(rows)
+            return rows.bytes.count
+        }
+        readOffset += count
+        return count > 0
     }
 
     /// A non-generic `nextChunk` for the per-row path, because generic code is not specialized across modules. Returns false if no chunk is

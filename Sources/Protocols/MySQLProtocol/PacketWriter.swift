@@ -4,8 +4,40 @@ package enum PacketWriter {
     ///
     /// A payload of 16 MiB - 1 or more is split into several packets. The last is always shorter than that, and may be empty.
     package static func frame(lead: UInt8? = nil, _ payload: UnsafeRawBufferPointer, sequence: inout UInt8, into output: inout [UInt8]) {
-        var packets = StreamingPacketWriter(payloadBytes: payload.count + (lead == nil ? 0 : 1))
+        let bytes: Int = payload.count + (lead == nil ? 0 : 1)
+        if bytes < Packet.payloadBytesMax {
+            appendHeader(bytes: bytes, sequence: &sequence, into: &output)
+            if let lead { output.append(lead) }
+            return output.append(bytes: payload)
+        }
+        var packets = StreamingPacketWriter(payloadBytes: bytes)
         if let lead { withUnsafeBytes(of: lead) { packets.append($0, sequence: &sequence, into: &output) } }
+        packets.append(payload, sequence: &sequence, into: &output)
+    }
+
+    /// Frames the payload that `fill` appends to `output`. A payload that fits one packet is not copied.
+    package static func frame(sequence: inout UInt8, into output: inout [UInt8], _ fill: (inout [UInt8]) -> Void) {
+        let start: Int = output.count
+        appendHeader(bytes: 0, sequence: &sequence, into: &output)
+        fill(&output)
+        let length: Int = output.count - start - Packet.headerBytes
+        guard length < Packet.payloadBytesMax else {
+            let payload: [UInt8] = Array(output.suffix(length))
+            output.removeSubrange(start...)
+            sequence &-= 1
+            return payload.withUnsafeBytes { frame($0, sequence: &sequence, into: &output) }
+        }
+        output.withUnsafeMutableBytes { for index in 0..<3 { $0[start + index] = UInt8(truncatingIfNeeded: length >> (8 * index)) } }
+    }
+
+    /// Frames a client's command. The ID of a prepared statement precedes the payload, if it is given.
+    package static func frame(command: UInt8, statementID: UInt32?, _ payload: UnsafeRawBufferPointer, into output: inout [UInt8]) {
+        var sequence: UInt8 = 0
+        guard let statementID else { return frame(lead: command, payload, sequence: &sequence, into: &output) }
+        var packets: StreamingPacketWriter = StreamingPacketWriter(payloadBytes: 5 + payload.count)
+        withUnsafeBytes(of: (UInt64(statementID) << 8 | UInt64(command)).littleEndian) {
+            packets.append(UnsafeRawBufferPointer(rebasing: $0[..<5]), sequence: &sequence, into: &output)
+        }
         packets.append(payload, sequence: &sequence, into: &output)
     }
 
@@ -48,7 +80,7 @@ package struct StreamingPacketWriter: Sendable {
         while !rest.isEmpty || (bytesLeftInPacket == 0 && bytesAfterPacket == 0 && !isLastPacket) {
             if bytesLeftInPacket == 0 { beginPacket(&sequence, &output) }
             let piece = rest.prefix(bytesLeftInPacket)
-            output.append(contentsOf: UnsafeRawBufferPointer(rebasing: piece))
+            output.append(bytes: UnsafeRawBufferPointer(rebasing: piece))
             bytesLeftInPacket -= piece.count
             rest = UnsafeRawBufferPointer(rebasing: rest[piece.endIndex...])
         }

@@ -1,23 +1,23 @@
 /// The error thrown when a payload ends in the middle of a field.
-package struct TruncatedPayloadError: Error {
+@usableFromInline package struct TruncatedPayloadError: Error {
     package init() {}
 }
 
 /// Reads a payload's fields from front to back.
 ///
 /// Source: https://mariadb.com/kb/en/protocol-data-types/
-package struct PayloadReader {
+@usableFromInline package struct PayloadReader {
     package private(set) var unreadBytes: UnsafeRawBufferPointer
 
     package init(_ payload: UnsafeRawBufferPointer) { unreadBytes = payload }
 
-    package mutating func bytes(_ count: Int) throws(TruncatedPayloadError) -> UnsafeRawBufferPointer {
+    @usableFromInline package mutating func bytes(_ count: Int) throws(TruncatedPayloadError) -> UnsafeRawBufferPointer {
         guard count >= 0, count <= unreadBytes.count else { throw TruncatedPayloadError() }
         defer { unreadBytes = UnsafeRawBufferPointer(rebasing: unreadBytes[count...]) }
         return UnsafeRawBufferPointer(rebasing: unreadBytes[..<count])
     }
 
-    package mutating func integer<Value: FixedWidthInteger & BitwiseCopyable>(_ type: Value.Type) throws(TruncatedPayloadError) -> Value {
+    @inlinable package mutating func integer<Value: FixedWidthInteger & BitwiseCopyable>(_ type: Value.Type) throws(TruncatedPayloadError) -> Value {
         Value(littleEndian: try bytes(MemoryLayout<Value>.size).loadUnaligned(as: type))
     }
 
@@ -54,7 +54,12 @@ package struct PayloadReader {
 
 extension [UInt8] {
     @inlinable package mutating func append(littleEndian value: some FixedWidthInteger) {
-        Swift.withUnsafeBytes(of: value.littleEndian) { append(contentsOf: $0) }
+        Swift.withUnsafeBytes(of: value.littleEndian) { append(bytes: $0) }
+    }
+
+    /// This is `append(contentsOf:)` in one copy of machine code, which stays in the processor's cache.
+    @inline(never) @usableFromInline package mutating func append(bytes: UnsafeRawBufferPointer) {
+        append(contentsOf: bytes.assumingMemoryBound(to: UInt8.self))
     }
 
     package mutating func append(nulTerminated text: some Sequence<UInt8>) {
@@ -88,6 +93,6 @@ extension [UInt8] {
 
     package mutating func append(lengthEncoded text: [UInt8]) {
         append(lengthEncoded: UInt64(text.count))
-        append(contentsOf: text)
+        if !text.isEmpty { text.withUnsafeBytes { append(bytes: $0) } }
     }
 }

@@ -54,6 +54,7 @@ package struct SessionChange: Sendable, Equatable {
     /// The report without the transaction's state, for a client that has not asked for it.
     package var stateInfoWithoutTransaction: [UInt8] {
         if transactionStateEntry.isEmpty { return rawStateInfo }
+        if transactionStateEntry.count == rawStateInfo.count { return [] }
         return Array(rawStateInfo[..<transactionStateEntry.lowerBound] + rawStateInfo[transactionStateEntry.upperBound...])
     }
 

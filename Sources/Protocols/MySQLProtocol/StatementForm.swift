@@ -5,13 +5,13 @@ package enum StatementForm: Sendable, Equatable {
     /// COM_STMT_PREPARE: describes the parameters and columns without running the statement.
     case preparation
     /// Executes a prepared statement with bound values and returns rows in binary format.
-    case execution(StatementValues)
+    indirect case execution(StatementValues)
     /// COM_FIELD_LIST: lists a table's columns. The text is the table name, a NUL byte and a pattern.
     case fieldList
     /// COM_STMT_FETCH: returns the next rows of the statement's cursor.
     case fetch(StatementCursor)
 
-    package var isText: Bool { self == .text }
+    package var isText: Bool { if case .text = self { true } else { false } }
     /// Whether the request runs its SQL text, as opposed to describing it or fetching rows.
     package var executesStatement: Bool {
         switch self {
@@ -19,7 +19,7 @@ package enum StatementForm: Sendable, Equatable {
         case .preparation, .fieldList, .fetch: false
         }
     }
-    package var isPreparation: Bool { self == .preparation }
+    package var isPreparation: Bool { if case .preparation = self { true } else { false } }
 }
 
 package struct StatementCursor: Sendable, Equatable {
@@ -69,5 +69,5 @@ package struct StatementValues: Sendable, Equatable {
         self.cursorStatementID = cursor
     }
 
-    package var byteCount: Int { longData.reduce(payload.count) { $0 + $1.bytes.count } }
+    package var byteCount: Int { longData.isEmpty ? payload.count : longData.reduce(payload.count) { $0 + $1.bytes.count } }
 }

@@ -114,6 +114,16 @@ package struct StatementReply: Sendable {
     /// Whether the parser expects rows, which may be delivered in chunks.
     package var isReadingRows: Bool { if case .rows = state { true } else { false } }
 
+    /// The format of the rows that may come next. It is nil if the next packet cannot be a row.
+    package var rowFormat: RowPackets.Format? {
+        guard isReadingRows else { return nil }
+        return switch request {
+        case .query: .text(columnCount: columnCount)
+        case .execution, .fetch: .binary
+        case .preparation, .fieldList: nil
+        }
+    }
+
     private var hasBinaryRows: Bool { if case .query = request { false } else { true } }
 
     /// Parses the next packet of the response.
@@ -139,11 +149,12 @@ package struct StatementReply: Sendable {
         guard let count = try? reader.lengthEncodedInteger(), (1...Self.columnsMax).contains(count) else { return .unintelligible }
         columnCount = Int(count)
         // If metadata caching was negotiated, one byte says whether column definitions follow.
-        if reader.unreadBytes.elementsEqual([0]), case .execution(let known) = request, known.count == columnCount {
+        let flag: UInt8? = reader.unreadBytes.count == 1 ? reader.unreadBytes[0] : nil
+        if flag == 0, case .execution(let known) = request, known.count == columnCount {
             state = .rows
             return .columns(known)
         }
-        guard reader.unreadBytes.isEmpty || reader.unreadBytes.elementsEqual([1]) else { return .unintelligible }
+        guard reader.unreadBytes.isEmpty || flag == 1 else { return .unintelligible }
         columns.removeAll(keepingCapacity: true)
         state = .columns(left: columnCount)
         return .partial
@@ -304,7 +315,8 @@ extension StatementEnd {
         status = ServerStatus(rawValue: try reader.integer(UInt16.self))
         warnings = try reader.integer(UInt16.self)
         guard !reader.unreadBytes.isEmpty else { return }
-        info = [UInt8](try reader.lengthEncodedString())
+        let message: UnsafeRawBufferPointer = try reader.lengthEncodedString()
+        if !message.isEmpty { info = [UInt8](message) }
         guard status.contains(.sessionChanged), !reader.unreadBytes.isEmpty else { return }
         sessionChange = try SessionChange(payload: try reader.lengthEncodedString())
     }

@@ -4,6 +4,7 @@ import MySQLProtocol
 final class ClientStatement {
     let id: UInt32
     let sql: [UInt8]
+    let isCall: Bool
     /// The database's description of the statement. Nil until it arrives.
     var prepared: PreparedStatement?
     /// The result columns that were last sent to the client, which may cache them.
@@ -18,6 +19,7 @@ final class ClientStatement {
     init(id: UInt32, sql: [UInt8]) {
         self.id = id
         self.sql = sql
+        isCall = ReplyEncoding.isCall(sql)
     }
 
     // MARK: Values
@@ -58,9 +60,14 @@ final class ClientStatement {
             return payload
         }
         guard parameterTypes.count == 2 * count else { return payload }
-        var whole = payload
-        whole.insert(contentsOf: parameterTypes, at: flag + 1)
-        whole[flag] = 1
+        var whole: [UInt8] = []
+        whole.reserveCapacity(payload.count + parameterTypes.count)
+        payload.withUnsafeBytes { bytes in
+            whole.append(bytes: UnsafeRawBufferPointer(rebasing: bytes[..<flag]))
+            whole.append(1)
+            parameterTypes.withUnsafeBytes { whole.append(bytes: $0) }
+            whole.append(bytes: UnsafeRawBufferPointer(rebasing: bytes[(flag + 1)...]))
+        }
         return whole
     }
 
@@ -75,6 +82,7 @@ final class ClientStatement {
     }
 
     func discardLongData() {
+        guard !longData.isEmpty else { return }
         longData = []
         longDataBytes = 0
     }

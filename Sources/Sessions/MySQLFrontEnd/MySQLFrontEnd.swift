@@ -41,6 +41,9 @@ final class MySQLFrontEnd: ChannelHandler, FrontEnd {
     private var lastQueuedStatement: ClientStatement?
     /// A command that waits for the replies to all earlier ones.
     private var deferredCommand: ClientCommand?
+    /// Whether the command that is being handled may skip the queues.
+    private var mayBeginAtOnce: Bool = false
+    private var loginTimer: TimerID?
     private(set) lazy var session = service.newSession(self, replies)
 
     init(_ service: ClientService, _ channel: Channel) throws(Digests.RandomSourceError) {
@@ -51,25 +54,27 @@ final class MySQLFrontEnd: ChannelHandler, FrontEnd {
         salts = [try Digests.randomBytes(Greeting.saltBytes).map { $0 % 126 + 1 }]
         channel.highWaterBytes = service.environment.settings.limits.outputBufferBytes
         channel.outputBudget = service.environment.sharedState.outputBudget
-        replies.sessionStatus = { [weak self] in self?.session.statusFlags(reported: $0) ?? [] }
     }
 
     func sendGreeting() {
+        replies.session = session
         let greeting = Greeting(
             serverVersion: service.environment.serverVersion, connectionID: session.connectionID, salt: salts[0],
             capabilities: service.environment.sharedState.encryption.offersClientTLS
                 ? ServerCapabilities.capabilities.union(.tls) : ServerCapabilities.capabilities,
             collation: service.environment.handshakeDefaults.collation, status: service.environment.handshakeDefaults.status)
         replies.send(greeting.payload, sequence: 0)
-        service.environment.loop.after(milliseconds: Authenticator.loginTimeoutMs) { [weak self] in
+        guard channel.isOpen else { return replies.session = nil }
+        loginTimer = service.environment.loop.after(milliseconds: Authenticator.loginTimeoutMs) { [self] in
             // The login deadline applies even if part of the handshake response has arrived.
-            if let self, case .awaitingHandshake = self.state { self.channel.close() }
+            if case .awaitingHandshake = state { channel.close() }
         }
     }
 
     // MARK: The channel
 
     func received(_ bytes: UnsafeRawBufferPointer) {
+        if case .serving = state, beginLoneStatement(bytes) { return }
         if case .closing = state { return }
         // A replica sends only acknowledgements or COM_QUIT, after which it closes the connection anyway.
         if case .streamingBinlog = state { return }
@@ -92,6 +97,21 @@ final class MySQLFrontEnd: ChannelHandler, FrontEnd {
         session.received(isInStep: isInStep)
     }
 
+    /// Handles the usual case without buffering: the bytes are one statement, and the client has all earlier replies.
+    private func beginLoneStatement(_ bytes: UnsafeRawBufferPointer) -> Bool {
+        guard replies.hasNoPendingReplies, replies.compression == nil, packetReader.isEmpty, queuedRequests.isEmpty, longDataBytes == 0,
+            case nil = deferredCommand, let (payload, sequence) = Packet.single(in: bytes), ClientCommand.runsStatement(code: payload[0]),
+            session.canBeginAtOnce(bytes: payload.count)
+        else { return false }
+        replySequence = sequence &+ 1
+        mayBeginAtOnce = true
+        handleCommand(ClientCommand(payload: payload, capabilities: replies.capabilities))
+        guard mayBeginAtOnce else { return true }
+        mayBeginAtOnce = false
+        session.received(isInStep: true)
+        return true
+    }
+
     func inputEnded() {
         session.inputEnded()
         if channel.isOpen { channel.closeWhenPeerIsGone() }
@@ -102,6 +122,8 @@ final class MySQLFrontEnd: ChannelHandler, FrontEnd {
         if case .loggingIn(let handshake) = state { handshake.abort() }
         if case .streamingBinlog(let feed) = state { feed.close() }
         session.connectionEnded()
+        replies.session = nil
+        service.environment.loop.cancel(loginTimer.take())
     }
 
     /// Passes the packets of a LOAD DATA LOCAL file to the session.
@@ -151,6 +173,15 @@ final class MySQLFrontEnd: ChannelHandler, FrontEnd {
         queuedRequests.append((request, shape.withFirstSequence(at: replySequence)))
         lastQueuedStatement = if case .preparation(let statement) = shape.kind { statement } else { shape.statement }
     }
+
+    private func submit(_ sql: [UInt8], _ form: StatementForm, _ shape: ReplyEncoding) {
+        guard mayBeginAtOnce else { return enqueue(.statement(sql, form), shape) }
+        mayBeginAtOnce = false
+        lastQueuedStatement = shape.statement
+        replies.expectReply(shape.withFirstSequence(at: replySequence))
+        session.beginAtOnce(sql, form)
+    }
+
     private func enqueue(_ sql: String, _ kind: ReplyEncoding.Kind = .result) { enqueue(.sql(Array(sql.utf8)), ReplyEncoding(kind: kind)) }
     func refuse(_ number: UInt16, _ state: String, _ message: String) {
         enqueue(.malformed(ReplyError(number: number, state: state, message: Array(message.utf8))))
@@ -163,7 +194,8 @@ final class MySQLFrontEnd: ChannelHandler, FrontEnd {
         case .query(let sql):
             if answerReplicaSetupQuery(sql) || replies.answerWarningsQuery(to: sql) { return }
             let sql = replies.sessionTracking.extractSettings(from: sql, session.lexicalMode)
-            enqueue(DotCommand.parse(sql) ?? .sql(sql), ReplyEncoding(kind: .result, isCall: ReplyEncoding.isCall(sql)))
+            if sql.first == UInt8(ascii: "."), let request = DotCommand.parse(sql) { return enqueue(request) }
+            submit(sql, .text, ReplyEncoding(kind: .result, isCall: ReplyEncoding.isCall(sql)))
         case .enterDatabase(let name): enqueue(.sql(SQLText.useStatement(name)))
         case .listFields(let table, let pattern): enqueue(.statement(table + [0] + pattern, .fieldList), ReplyEncoding(kind: .fieldList))
         case .refresh(let what): enqueueFlush(what)
@@ -255,14 +287,14 @@ final class MySQLFrontEnd: ChannelHandler, FrontEnd {
 
     /// Whether a request in between may change the database or the settings of the statement's preparation, which only its reply tells.
     private func mustAwaitPreparation(of id: UInt32) -> Bool {
-        guard let statement = statements[id], statement.prepared == nil else { return false }
-        return statement !== lastQueuedStatement && !replies.hasNoPendingReplies
+        guard !replies.hasNoPendingReplies, let statement = statements[id], statement.prepared == nil else { return false }
+        return statement !== lastQueuedStatement
     }
 
     private func execute(_ id: UInt32, _ verb: String, _ readValues: (ClientStatement) -> StatementValues) {
         guard let statement = statements[id] else { return refuseUnknownStatement(id, verb) }
         longDataBytes -= statement.longDataBytes
-        guard statement.longDataBytes <= service.environment.packetBytesMax else {
+        guard statement.longDataBytes == 0 || statement.longDataBytes <= service.environment.packetBytesMax else {
             statement.discardLongData()
             return refuse(
                 1105, "HY000", "Parameter of prepared statement which is set through mysql_send_long_data() is longer than 'max_long_data_size' bytes"
@@ -270,9 +302,9 @@ final class MySQLFrontEnd: ChannelHandler, FrontEnd {
         }
         var values: StatementValues = readValues(statement)
         values.parsingSettings = statement.prepared?.parsingSettings
-        let form = StatementForm.execution(values)
-        let isCall = ReplyEncoding.isCall(statement.sql)
-        enqueue(.statement(statement.sql, form), ReplyEncoding(kind: .result, statement: statement, hasCursor: statement.hasCursor, isCall: isCall))
+        submit(
+            statement.sql, .execution(values),
+            ReplyEncoding(kind: .result, statement: statement, hasCursor: statement.hasCursor, isCall: statement.isCall))
     }
 
     func closeStatements() {

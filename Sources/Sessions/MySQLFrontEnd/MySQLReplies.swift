@@ -10,8 +10,10 @@ final class MySQLReplies: ReplySink {
     private let channel: Channel
     var capabilities: Capabilities = []
     var sessionTracking = SessionTracking()
-    /// The reply encodings of the unanswered requests, in order.
-    private var pendingEncodings: Deque<ReplyEncoding> = []
+    /// The encoding of the reply to the first unanswered request.
+    private var encoding: ReplyEncoding?
+    /// The encodings for the other unanswered requests, in order.
+    private var laterEncodings: Deque<ReplyEncoding> = []
     /// The sequence number of the next packet.
     private var sequence: UInt8 = 0
     private var hasBegunReply = false
@@ -21,15 +23,16 @@ final class MySQLReplies: ReplySink {
     /// Whether further rows can be sent directly, because no other packet must precede them.
     private var sendsRowsDirectly = false
     /// The EOF packet before the first row must flag a procedure's OUT parameters. That flag arrives only at the result's end, so the row waits.
-    private var heldFirstRow: [UInt8]?
+    /// It is empty if no row waits.
+    private var heldFirstRow: [UInt8] = []
     /// Whether the client has received only part of a row.
     private var isWithinRow = false
     /// The first value of the result, for a reply that consists only of that value.
     private var firstValue: [UInt8] = []
     /// The latest status flags, such as whether a transaction is open.
     private var status: ServerStatus = .autocommit
-    /// Returns the session's status flags for a reply, given those that a database sent with it, if any.
-    var sessionStatus: (ServerStatus?) -> ServerStatus = { $0 ?? .autocommit }
+    /// The source of the replies' status flags. The front end clears it when the connection closes, which breaks the reference cycle.
+    var session: ClientSession?
     /// The session state changes that wait for the next packet that can carry them.
     private var unsentStateChanges: [UInt8] = []
     /// The error of the last request, if the node raised it rather than the database.
@@ -52,14 +55,14 @@ final class MySQLReplies: ReplySink {
     var writtenBytes: UInt64 { channel.totalBytesWritten }
 
     /// Queues the encoding for the next request's reply.
-    func expectReply(_ shape: ReplyEncoding) { pendingEncodings.append(shape) }
-    var hasNoPendingReplies: Bool { pendingEncodings.isEmpty }
+    func expectReply(_ shape: ReplyEncoding) { if hasNoPendingReplies { encoding = shape } else { laterEncodings.append(shape) } }
+    var hasNoPendingReplies: Bool { encoding == nil }
 
     // MARK: Packets
 
     /// Begins the current reply if necessary, and returns its encoding. Returns nil if no request is pending.
     private func beginReply() -> ReplyEncoding? {
-        guard let shape = pendingEncodings.first else { return nil }
+        guard let shape = encoding else { return nil }
         if !hasBegunReply {
             hasBegunReply = true
             sequence = shape.firstSequence
@@ -73,11 +76,12 @@ final class MySQLReplies: ReplySink {
         isInResultSet = false
         isWithinRow = false
         needsColumnsEOF = false
-        heldFirstRow = nil
-        firstValue = []
+        if !heldFirstRow.isEmpty { heldFirstRow = [] }
+        if !firstValue.isEmpty { firstValue = [] }
         lastNodeError = nil
-        guard !pendingEncodings.isEmpty else { return }
-        if pendingEncodings.removeFirst().closesOnError, compression == nil, capabilities.contains(.compression) {
+        let wasLogin: Bool = encoding?.closesOnError ?? false
+        encoding = laterEncodings.isEmpty ? nil : laterEncodings.removeFirst()
+        if wasLogin, compression == nil, capabilities.contains(.compression) {
             compression = CompressedStream(channel)
         }
     }
@@ -85,6 +89,9 @@ final class MySQLReplies: ReplySink {
     func send(_ payload: [UInt8]) { payload.withUnsafeBytes { send($0) } }
 
     private func send(_ payload: UnsafeRawBufferPointer) { write { PacketWriter.frame(payload, sequence: &sequence, into: &$0) } }
+
+    /// Sends the payload that `fill` appends to its argument.
+    private func send(_ fill: (inout [UInt8]) -> Void) { write { PacketWriter.frame(sequence: &sequence, into: &$0, fill) } }
 
     /// Sends a packet of the login phase, which belongs to no request.
     func send(_ payload: [UInt8], sequence: UInt8) {
@@ -98,14 +105,15 @@ final class MySQLReplies: ReplySink {
     private func endColumns(warnings: UInt64 = 0) {
         guard needsColumnsEOF else { return }
         needsColumnsEOF = false
-        if pendingEncodings.first?.isCall ?? false { status.insert(.moreResults) }
+        if encoding?.isCall ?? false { status.insert(.moreResults) }
         sendEOF(warnings: warnings)
-        guard let row = heldFirstRow else { return }
-        heldFirstRow = nil
-        send(row)
+        guard !heldFirstRow.isEmpty else { return }
+        send(heldFirstRow)
+        heldFirstRow.removeAll(keepingCapacity: heldFirstRow.capacity <= Self.retainedBytesMax)
     }
 
     private static let heldBytesMax = 4096
+    private static let retainedBytesMax: Int = 512
 
     private func sendEOF(warnings: UInt64) {
         write {
@@ -117,21 +125,23 @@ final class MySQLReplies: ReplySink {
     }
 
     private func sendOK(_ end: ResultEnd, first: UInt8 = 0) {
-        var payload: [UInt8] = []
-        payload.reserveCapacity(64)
-        payload.append(first)
-        payload.append(lengthEncoded: end.affectedRows)
-        payload.append(lengthEncoded: end.insertID)
         // An info field that starts with 1 is the TLS certificate proof. The client reads it to the end of the packet, so nothing may follow.
         let isProof = end.infoMessage.first == 1
-        let told = capabilities.contains(.sessionTracking) && !isProof ? unsentStateChanges + end.sessionTrackingData : []
-        let session = told.isEmpty ? [] : sessionTracking.trackedChanges(of: told)
-        if !isProof { unsentStateChanges = [] }
-        payload.append(littleEndian: session.isEmpty ? status.rawValue : status.union(.sessionChanged).rawValue)
-        payload.append(littleEndian: UInt16(clamping: end.warningCount))
-        if !end.infoMessage.isEmpty || !session.isEmpty { payload.append(lengthEncoded: end.infoMessage) }
-        if !session.isEmpty { payload.append(lengthEncoded: session) }
-        send(payload)
+        var changes: [UInt8] = []
+        if !isProof, !unsentStateChanges.isEmpty || !end.sessionTrackingData.isEmpty {
+            if capabilities.contains(.sessionTracking) { changes = sessionTracking.trackedChanges(of: unsentStateChanges + end.sessionTrackingData) }
+            unsentStateChanges = []
+        }
+        let status: ServerStatus = changes.isEmpty ? status : status.union(.sessionChanged)
+        send { payload in
+            payload.append(first)
+            payload.append(lengthEncoded: end.affectedRows)
+            payload.append(lengthEncoded: end.insertID)
+            payload.append(littleEndian: status.rawValue)
+            payload.append(littleEndian: UInt16(clamping: end.warningCount))
+            if !end.infoMessage.isEmpty || !changes.isEmpty { payload.append(lengthEncoded: end.infoMessage) }
+            if !changes.isEmpty { payload.append(lengthEncoded: changes) }
+        }
     }
 
     // MARK: Results
@@ -147,28 +157,23 @@ final class MySQLReplies: ReplySink {
         case .noReply, .okPacket, .eofPacket, .bareString: return
         case .fieldList: return
         }
-        var count: [UInt8] = []
-        count.append(lengthEncoded: UInt64(columns.count))
-        var isKnown = false
-        if capabilities.contains(.cachedMetadata) {
-            isKnown = shape.statement.map { $0.lastSentColumns == columns } ?? false
-            count.append(isKnown ? 0 : 1)
-            shape.statement?.lastSentColumns = columns
+        let cachesMetadata: Bool = capabilities.contains(.cachedMetadata)
+        let isKnown: Bool = cachesMetadata && shape.statement?.lastSentColumns == columns
+        if cachesMetadata { shape.statement?.lastSentColumns = columns }
+        send { payload in
+            payload.append(lengthEncoded: UInt64(columns.count))
+            if cachesMetadata { payload.append(isKnown ? 0 : 1) }
         }
-        send(count)
         if !isKnown { for column in columns { send(column.payload(isExtended: usesExtendedMetadata)) } }
         needsColumnsEOF = !capabilities.contains(.deprecateEOF)
     }
 
     func row(_ row: borrowing ResultRow) {
         if sendsRowsDirectly { return send(row.payload) }
-        guard let shape = pendingEncodings.first else { return }
+        guard let shape = encoding else { return }
         switch shape.kind {
         case .result, .fetchedRows:
-            if needsColumnsEOF, heldFirstRow == nil, row.payload.count < Self.heldBytesMax {
-                heldFirstRow = [UInt8](row.payload)
-                return
-            }
+            if needsColumnsEOF, heldFirstRow.isEmpty, row.payload.count < Self.heldBytesMax { return heldFirstRow.append(bytes: row.payload) }
             if needsColumnsEOF { endColumns() }
             _ = beginReply()
             sendsRowsDirectly = true
@@ -179,6 +184,15 @@ final class MySQLReplies: ReplySink {
         case .bareString: if firstValue.isEmpty { row.forEachField { if firstValue.isEmpty, let field = $0 { firstValue = [UInt8](field) } } }
         case .preparation, .noReply, .okPacket, .eofPacket: break
         }
+    }
+
+    func rows(_ rows: RowPackets) {
+        if !sendsRowsDirectly, rows.count > 1, case .result? = beginReply()?.kind {
+            endColumns()
+            sendsRowsDirectly = true
+        }
+        guard sendsRowsDirectly else { return rows.forEach { row(ResultRow(payload: $0)) } }
+        write { rows.append(to: &$0, sequence: &sequence) }
     }
 
     func piece(_ piece: PayloadChunk) {
@@ -235,7 +249,7 @@ final class MySQLReplies: ReplySink {
 
     /// Returns the status flags for a reply. If no database sent flags, the transaction's read-only flag is kept from the previous reply.
     private func status(at end: ResultEnd) -> ServerStatus {
-        var new = sessionStatus(end.status).subtracting([.sessionChanged, .moreResults])
+        var new = (session?.statusFlags(reported: end.status) ?? []).subtracting([.sessionChanged, .moreResults])
         if end.status == nil, new.contains(.inTransaction) { new.formUnion(status.intersection(.inReadOnlyTransaction)) }
         return new.union(end.hasMoreResults ? .moreResults : [])
     }
@@ -285,7 +299,7 @@ final class MySQLReplies: ReplySink {
         // This request is an internal step of a client command, and a later step sends the reply.
         if case .noReply? = shape?.kind { return endReply() }
         // A cursor that fails to open has no EOF packet after its columns.
-        if shape?.hasCursor ?? false, heldFirstRow == nil { needsColumnsEOF = false }
+        if shape?.hasCursor ?? false, heldFirstRow.isEmpty { needsColumnsEOF = false }
         endColumns()
         let told = MySQLError(error)
         send(told.packet.payload)

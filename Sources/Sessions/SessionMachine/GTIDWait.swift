@@ -14,12 +14,15 @@ struct GTIDWait: Equatable {
     /// The function call as the client wrote it. It becomes the name of the result column.
     private let callText: ArraySlice<UInt8>
 
+    static func mayMatch(_ sql: [UInt8]) -> Bool {
+        sql.count > statementPrefix.count && sql.count <= statementBytesMax && sql[7] | 0x20 == statementPrefix[7]
+            && zip(sql, statementPrefix).allSatisfy { $0 | 0x20 == $1 | 0x20 }
+    }
+
     /// Returns nil unless the SQL is a single call of MASTER_GTID_WAIT with literal arguments.
     init?(_ sql: [UInt8]) {
         let count = Self.statementPrefix.count
-        guard sql.count > count, sql.count <= Self.statementBytesMax, sql[7] | 0x20 == Self.statementPrefix[7],
-            zip(sql, Self.statementPrefix).allSatisfy({ $0 | 0x20 == $1 | 0x20 })
-        else { return nil }
+        guard Self.mayMatch(sql) else { return nil }
         let rest = String(decoding: sql[count...], as: UTF8.self).split(separator: ";", omittingEmptySubsequences: true).first ?? ""
         let trimmed = rest.filter { $0 != " " }
         guard trimmed.first == "(", trimmed.last == ")" else { return nil }

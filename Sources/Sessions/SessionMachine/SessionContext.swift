@@ -58,6 +58,8 @@ package struct NodeConditions {
     /// The reason why a write could not reach a quorum now.
     package var writeRefusal: ReplyError?
     package var defaultAutocommit = true
+    /// This follows `session.directPath`.
+    package var allowsStandingDecisions: Bool = false
     /// How long a statement waits for a master (`failover.clientWaitMs`).
     package var masterWaitMs = 0
     /// How long a read waits for the local database to catch up (`session.readYourWritesMs`).

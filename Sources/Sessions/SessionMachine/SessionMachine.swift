@@ -118,9 +118,8 @@ package struct SessionMachine {
         _ context: SessionContext
     ) -> [Action] {
         guard case .idle = phase else { return [] }
-        request = Request(
-            sql: sql, form: form, number: number, options: options, receivedAtMs: context.nowMs,
-            masterWaitDeadlineMs: context.nowMs + context.node.masterWaitMs, hasLocalCursor: hasLocalCursor)
+        beginRequest(sql, form, number: number, options, receivedAtMs: context.nowMs, context.node)
+        request.hasLocalCursor = hasLocalCursor
         if form.executesStatement { request.transactionID = state.transactionIDs.takeNextID() ?? options.outcomeID }
         if !context.node.delaysNewWrites { state.isHeldForSwitchover = false }
         return attemptStatement(context)
@@ -258,6 +257,36 @@ package struct SessionMachine {
     package mutating func clientDisconnected() {
         phase = .closed
         request = Request()
+    }
+
+    private mutating func beginRequest(
+        _ sql: [UInt8], _ form: StatementForm, number: UInt64, _ options: RunOptions, receivedAtMs: Int, _ node: NodeConditions
+    ) {
+        request = Request(
+            sql: sql, form: form, number: number, options: options, receivedAtMs: receivedAtMs, masterWaitDeadlineMs: receivedAtMs + node.masterWaitMs
+        )
+    }
+
+    // MARK: Standing decisions
+
+    /// Returns the decision for the request with this number, if one stands. A statement that it covers need not be passed to this machine.
+    package func standingDecision(forRequest number: UInt64, _ node: borrowing NodeConditions) -> StandingDecision? {
+        guard case .idle = phase, killedRequestNumber != number else { return nil }
+        return StandingDecision(state, readPolicy, node)
+    }
+
+    /// Forwards a statement whose standing route is the master. `executionEnded` follows.
+    package mutating func forwardByStandingDecision(_ statement: Statement, number: UInt64, _ context: SessionContext) -> Execution {
+        beginRequest(statement.sql, statement.form, number: number, RunOptions(), receivedAtMs: context.nowMs, context.node)
+        return makeForwardedExecution(statement, context)
+    }
+
+    /// Takes over a statement that runs locally by a standing decision, because something unusual has happened. `executionEnded` follows.
+    package mutating func takeOver(_ statement: Statement, number: UInt64, _ options: RunOptions, receivedAtMs: Int, _ node: NodeConditions) {
+        guard case .idle = phase else { return }
+        beginRequest(statement.sql, statement.form, number: number, options, receivedAtMs: receivedAtMs, node)
+        request.mayWrite = statement.classification.writesOrControlsTransaction
+        phase = .executing(statement, .local)
     }
 
     // MARK: Admission
@@ -517,13 +546,17 @@ package struct SessionMachine {
     }
 
     private mutating func forwardToMaster(_ statement: Statement, after steps: [ForwardingStep] = [], _ context: SessionContext) -> [Action] {
-        phase = .executing(statement, .master)
-        var execution = state.makeForwardedExecution(
-            statement, id: request.transactionID, options: request.options, consistency: readPolicy.consistency, context)
+        var execution = makeForwardedExecution(statement, context)
         execution.precedingSteps.insert(contentsOf: steps, at: 0)
         // A read that the slave could have run has no effect on the master either.
         if request.isDivertedRead, !statement.classification.sessionFacts.contains(.callsFunction) { execution.isIdempotent = true }
         return [.execute(execution)]
+    }
+
+    private mutating func makeForwardedExecution(_ statement: Statement, _ context: SessionContext) -> Execution {
+        phase = .executing(statement, .master)
+        return state.makeForwardedExecution(
+            statement, id: request.transactionID, options: request.options, consistency: readPolicy.consistency, context)
     }
 
     private mutating func localExecutionEnded(_ statement: Statement, _ outcome: ExecutionOutcome, _ context: SessionContext) -> [Action] {

@@ -42,6 +42,8 @@ package final class ClientSession: IterationEndWork {
     private var isVerifying = false
     private var inputHasEnded = false
     private var isReadingPaused = false
+    /// It is false only while the front end is known to hold no further request.
+    private var mayHaveMoreRequests: Bool = true
     private var waitTimeoutTimer: TimerID?
     private var variableCarrier: UserVariableCarrier?
 
@@ -92,6 +94,21 @@ package final class ClientSession: IterationEndWork {
         beginNextRequests()
     }
 
+    /// Whether a request of this size may skip the queue, because no other is queued or running and no limit applies to it.
+    package func canBeginAtOnce(bytes: Int) -> Bool {
+        bytes <= RequestPipeline.budgetExemptBytes && isIdle && !hasOutdatedDefaults && !inputHasEnded && identity.maySendRequests
+            && !scope.replies.isFull && !scope.replies.isClientGone
+    }
+
+    /// Begins a statement under the condition of `canBeginAtOnce`. If the front end holds more input, it must call `received` afterwards.
+    package func beginAtOnce(_ sql: [UInt8], _ form: StatementForm) {
+        lastActiveAtMs = EventLoop.nowMs()
+        scope.state.clientTurnBegan()
+        mayHaveMoreRequests = false
+        unansweredRequestCount = 1
+        statementDriver.run(sql, form, number: pipeline.beginUnqueuedRequest())
+    }
+
     package func inputEnded() {
         readRequests()
         inputHasEnded = true
@@ -107,6 +124,7 @@ package final class ClientSession: IterationEndWork {
     /// Called when the connection has closed, or has turned out to come from another node.
     package func connectionEnded() {
         guard client.take() != nil else { return }
+        statementDriver.leaveDirectPath()
         scope.replies.statementEnded(scope, isAnswered: false)
         statementDriver.close()
         if readsBinlog { environment.sharedState.replicas.unregister(identity.clientNumber) }
@@ -192,6 +210,7 @@ package final class ClientSession: IterationEndWork {
     // MARK: Requests
 
     private func readRequests() {
+        mayHaveMoreRequests = true
         let lineBytes = environment.settings.limits.requestBytesMax
         let bytesMax =
             !identity.maySendRequests
@@ -321,6 +340,7 @@ package final class ClientSession: IterationEndWork {
     ///
     /// - Parameter holdsReplayable: whether a transaction that can be replayed stops here, and no longer counts.
     func activeWork(endingReaderAfterMs idleMs: Int, holdsReplayable: Bool) -> ActiveWork? {
+        statementDriver.leaveDirectPath()
         let connection = statementDriver.localExecutor.connection
         let isReplayable = statementDriver.replayer.canSurviveSwitchover
         if carriesVariables(graceMs: idleMs) { return ActiveWork(connectionID: connection.currentConnection?.connectionID ?? 0, isReplayable: true) }
@@ -355,6 +375,7 @@ package final class ClientSession: IterationEndWork {
 
     /// The session in the process list. Nil for one that has not logged in, and for the master's idle half of a slave's session.
     var process: ProcessList.Session? {
+        statementDriver.leaveDirectPath()
         let statement = scope.replies.currentStatement
         guard identity.maySendRequests, let id = scope.clientSessionID, statement != nil || !scope.state.isForwarded else { return nil }
         return ProcessList.Session(
@@ -377,6 +398,7 @@ package final class ClientSession: IterationEndWork {
 
     /// The session's row in the output of `.sessions`.
     var sessionRow: SessionRow {
+        statementDriver.leaveDirectPath()
         let nowMs = EventLoop.nowMs()
         let statement = scope.replies.currentStatement
         let address = identity.account?.clientHost ?? identity.remoteAddress ?? "local"
@@ -418,13 +440,13 @@ extension ClientSession: StatementPipeline {
             environment.loop.after(milliseconds: Self.reclaimDelayMs) { [pool = environment.pool] in pool.onSlotShortage?() }
         }
         environment.loop.cancel(waitTimeoutTimer.take())
-        if let timeoutMs = scope.state.waitTimeoutMs, client != nil {
+        if let timeoutMs = inPlace(&scope.state, { $0.waitTimeoutMs }), client != nil {
             waitTimeoutTimer = environment.loop.after(milliseconds: timeoutMs) { [self] in
                 if isIdle, !readsBinlog, client?.repliesUnreadSinceMs == nil { client?.closeWhenSent() }
             }
         }
         // The next request begins at the end of the loop's turn. Beginning it here would recurse deeply if many requests finish at once.
-        environment.loop.runAtIterationEnd(self)
+        if mayHaveMoreRequests || environment.conditions.isStopping { environment.loop.runAtIterationEnd(self) }
     }
 
     func replayEnded() {
@@ -442,7 +464,7 @@ extension ClientSession: StatementPipeline {
         let local = statementDriver.localExecutor.connectionFacts
         let details = scope.state.takeReportDetails()
         return MasterSessionReport(
-            pins: scope.state.reportedPins.union(local.holdsServerLocks ? .tableLocks : []), lexicalMode: local.lexicalMode,
+            pins: inPlace(&scope.state) { $0.reportedPins }.union(local.holdsServerLocks ? .tableLocks : []), lexicalMode: local.lexicalMode,
             details: scope.forwardedID == nil ? nil : details)
     }
 }

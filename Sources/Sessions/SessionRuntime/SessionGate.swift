@@ -8,7 +8,7 @@ import StatementGate
 
 /// Classifies and checks a session's SQL with the statement gate, under the session's lexical mode and the node's role and settings.
 struct SessionGate {
-    private typealias ClassificationResult = Result<Classification, ClassificationError>
+    private typealias ClassificationResult = Result<Statement, ClassificationError>
 
     let scope: SessionScope
     let connection: SessionConnection
@@ -22,29 +22,33 @@ struct SessionGate {
         // Some C programs count the terminator of their string.
         var sql = text.last == 0 ? Array(text.dropLast()) : text
         var reading = classifyText(sql, form, mode)
-        while case .success(let kind) = reading,
-            let rewritten = kind.withExplicitSessionScope(sql)
-                ?? (kind.namesDefiner && usesSharedPrivateAccount ? kind.replacingRootDefiner(sql) : nil)
-                ?? (kind.refersToEndpoints ? scope.endpoints.substitutingReferences(in: sql, kind) : nil)
-        {
+        while case .success(let statement) = reading, let rewritten = rewrite(statement) {
             sql = rewritten
             reading = classifyText(rewritten, form, mode)
         }
-        var verdict = GateVerdict((try? reading.get()).map { Statement(sql, $0, form: form) }, refusal: refusal(of: reading))
+        var verdict = GateVerdict(try? reading.get(), refusal: refusal(of: reading))
         if verdict.refusal != nil {
             verdict.isAllowedOnMaster = !environment.conditions.knowsMaster && refusal(of: reading, as: .master) == nil
         } else if let error = verdict.statement.flatMap(outdatedPreparationError) {
             verdict.refusal = error
         } else if let otherMode {
             let other = classifyText(sql, form, otherMode)
-            verdict.resultInMasterMode =
-                refusal(of: other).map { .failure($0) } ?? (try? other.get()).map { .success(Statement(sql, $0, form: form)) }
+            verdict.resultInMasterMode = refusal(of: other).map { .failure($0) } ?? (try? other.get()).map { .success($0) }
         }
         return (verdict, mode)
     }
 
+    private func rewrite(_ statement: Statement) -> [UInt8]? {
+        guard statement.classification.mayNeedRewriting else { return nil }
+        let (sql, kind) = (statement.sql, statement.classification)
+        return kind.withExplicitSessionScope(sql) ?? (kind.namesDefiner && usesSharedPrivateAccount ? kind.replacingRootDefiner(sql) : nil)
+            ?? (kind.refersToEndpoints ? scope.endpoints.substitutingReferences(in: sql, kind) : nil)
+    }
+
     private func outdatedPreparationError(of statement: Statement) -> ReplyError? {
-        guard !statement.form.isText else { return nil }
+        guard case .execution(let values) = statement.form, let earlier = values.parsingSettings,
+            inPlace(&scope.replies.parsingTracker, { $0.settings != earlier })
+        else { return nil }
         return scope.replies.parsingTracker.refusal(of: statement, login: scope.state.loginOptions, defaultSQLMode: environment.defaults.sqlMode)
     }
 
@@ -54,14 +58,20 @@ struct SessionGate {
     /// Classifies and checks a statement whose dynamic SQL was replaced by a literal on the master. Returns nil if it has no classification.
     func classifyResolvedDynamicSQL(_ sql: [UInt8]) throws(ReplyError) -> Classification? {
         let reading = sql.withUnsafeBytes { classify($0, mode: connection.lexicalMode, prepared: scope.localState.preparedStatements) }
-        if let error = refusal(of: reading, as: .master, gateOptions) { throw error }
+        if let error = refusal(of: reading.map { Statement(sql, $0) }, as: .master, gateOptions) { throw error }
         return try? reading.get()
     }
 
     private func classifyText(_ sql: [UInt8], _ form: StatementForm, _ mode: LexicalMode) -> ClassificationResult {
         let prepared = inPlace(&scope.state) { [role = environment.role] in $0.preparedStatements(role: role) }
-        guard form.isText else { return environment.classificationCache.classification(sql, mode: mode, prepared: prepared) }
-        return sql.withUnsafeBytes { classify($0, mode: mode, prepared: prepared) }
+        let result: Result<Classification, ClassificationError> =
+            form.isText
+            ? sql.withUnsafeBytes { classify($0, mode: mode, prepared: prepared) }
+            : environment.classificationCache.classification(sql, mode: mode, prepared: prepared)
+        switch consume result {
+        case .success(let kind): return .success(Statement(sql, kind, form: form))
+        case .failure(let error): return .failure(error)
+        }
     }
 
     private func refusal(of reading: ClassificationResult) -> ReplyError? {
@@ -84,7 +94,12 @@ struct SessionGate {
     }
 
     private func refusal(of reading: ClassificationResult, as role: Role, _ options: GateOptions) -> ReplyError? {
-        let decision = decide(reading, role: role, options: options, session: connection.sessionOverrides, master: masterDescription)
+        let decision: GateDecision =
+            switch reading {
+            case .success(let statement):
+                decide(statement.classification, role: role, options: options, session: connection.sessionOverrides, master: masterDescription)
+            case .failure(let error): decide(.failure(error), role: role, options: options, master: masterDescription)
+            }
         guard case .refuse(let refusal) = decision else { return nil }
         return ReplyError(ProtocolErrorCode(rawValue: refusal.code.rawValue) ?? .unknownStatement, refusal.message)
     }

@@ -36,6 +36,9 @@ final class StatementDriver {
     /// The number of executions that have begun.
     private(set) var executionCount: UInt = 0
     private let scope: SessionScope
+    private var directExecution: DirectExecution?
+    /// The gate's verdict on the current statement, if it was needed before the machine has asked for it.
+    private var earlyVerdict: GateVerdict?
     private var positionWait: AppliedPosition.WaitHandle?
 
     init(_ scope: SessionScope) {
@@ -86,13 +89,53 @@ final class StatementDriver {
         if form.executesStatement { scope.replies.currentStatement = MeasuredStatement(sql) }
         replayer.statementReceived(sql, form, number: number)
         let options = nextOptions
-        nextOptions = RunOptions()
-        submit(sql, form, number: number, options)
+        if !options.isEmpty { nextOptions = RunOptions() }
+        if form.executesStatement, runByStandingDecision(sql, form, number: number, options) { return }
+        guard let id = options.commitID else { return submit(sql, form, number: number, options) }
+        earlyVerdict = nil
+        send(.error(.transactionGone(id)))
+    }
+
+    /// Returns false if the statement must take the machine's whole path.
+    private func runByStandingDecision(_ sql: [UInt8], _ form: StatementForm, number: UInt64, _ options: RunOptions) -> Bool {
+        guard let decision = inPlace(&scope.machine, { [environment] in $0.standingDecision(forRequest: number, environment.conditions) }) else {
+            return false
+        }
+        let verdict: GateVerdict = judge(sql, form)
+        if verdict.refusal == nil, verdict.resultInMasterMode == nil, let statement = verdict.statement, let route = decision.route(statement) {
+            switch route {
+            case .local, .localRead:
+                let execution: DirectExecution = directExecution ?? DirectExecution(scope, self)
+                directExecution = execution
+                if execution.begin(statement, route, number: number, options) { return true }
+            case .master:
+                let context: SessionContext = context
+                guard context.connection.status != .pinnedButClosed else { break }
+                scope.state.statementSubmitted()
+                scope.replies.markAsDirect()
+                execute(scope.machine.forwardByStandingDecision(statement, number: number, context))
+                return true
+            }
+        }
+        earlyVerdict = verdict
+        return false
+    }
+
+    /// Asks the gate, and tells the replay record and the statistics what kind of statement it is.
+    private func judge(_ sql: [UInt8], _ form: StatementForm) -> GateVerdict {
+        let (verdict, mode) = gate.verdict(on: sql, form)
+        replayer.classified(verdict.statement, mode: mode)
+        if inPlace(&scope.machine, { $0.isFirstAttempt }), !scope.replies.isMuted, scope.replies.currentStatement?.shapeHash == 0,
+            let statement = verdict.statement
+        {
+            scope.replies.currentStatement?.setClassification(as: statement.classification, in: mode)
+        }
+        return verdict
     }
 
     func submit(_ sql: [UInt8], _ form: StatementForm, number: UInt64, _ options: RunOptions) {
         scope.state.statementSubmitted()
-        if environment.role == .slave { environment.sharedState.hasRecentReaders.set(true) }
+        if environment.role == .slave, !scope.state.isBoundToMaster { environment.sharedState.hasRecentReaders.set(true) }
         scope.isReplaying = options.pinnedValues != nil
         let hasCursor =
             if case .fetch(let cursor) = form { localExecutor.connection.pinnedConnection?.hasCursor(cursor.statementID) == true } else { false }
@@ -105,15 +148,7 @@ final class StatementDriver {
 
     private func perform(_ action: SessionMachine.Action) {
         switch action {
-        case .classify(let sql, let form):
-            let (verdict, mode) = gate.verdict(on: sql, form)
-            replayer.classified(verdict.statement, mode: mode)
-            if inPlace(&scope.machine, { $0.isFirstAttempt }), !scope.replies.isMuted, scope.replies.currentStatement?.shapeHash == 0,
-                let statement = verdict.statement
-            {
-                scope.replies.currentStatement?.setClassification(as: statement.classification, in: mode)
-            }
-            perform(scope.machine.classified(verdict, context))
+        case .classify(let sql, let form): perform(scope.machine.classified(earlyVerdict.take() ?? judge(sql, form), context))
         case .backOff(let milliseconds):
             environment.loop.after(milliseconds: milliseconds) { [self] in perform(scope.machine.backoffEnded(context)) }
         case .awaitAdmission:
@@ -128,13 +163,7 @@ final class StatementDriver {
         case .explainUnavailability:
             environment.callDelegate({ $1($0.notReady) }, done: { [self] in perform(scope.machine.unavailabilityExplained($0)) })
         case .checkSyntax(let sql): localExecutor.checkSyntax(sql) { [self] in perform(scope.machine.syntaxChecked(serverError: $0, $1, context)) }
-        case .execute(let execution):
-            scope.replies.willExecute(execution, scope)
-            replayer.executionBegan()
-            executionCount &+= 1
-            executor(at: execution.location).execute(execution) { [self] in
-                perform(scope.machine.executionEnded($0, capturedRow: scope.replies.takeCapturedRow(), context))
-            }
+        case .execute(let execution): execute(execution)
         case .lookUpCommit(let id, let delayMs):
             let lookUp = { [self] in lookUpCommit(id) { [self] in perform(scope.machine.commitLookedUp($0, context)) } }
             if delayMs == 0 { lookUp() } else { environment.loop.after(milliseconds: delayMs, lookUp) }
@@ -145,6 +174,21 @@ final class StatementDriver {
         case .adjust(.switchAutocommitOff): localExecutor.connection.switchAutocommitOff()
         case .reply(let reply): send(reply)
         }
+    }
+
+    private func execute(_ execution: Execution) {
+        scope.replies.willExecute(execution, scope)
+        countExecution()
+        executor(at: execution.location).execute(execution, done: executionEnded)
+    }
+
+    private func countExecution() {
+        replayer.executionBegan()
+        executionCount &+= 1
+    }
+
+    func executionEnded(_ outcome: ExecutionOutcome) {
+        perform(scope.machine.executionEnded(outcome, capturedRow: scope.replies.takeCapturedRow(), context))
     }
 
     private func send(_ reply: SessionMachine.Reply) {
@@ -166,6 +210,27 @@ final class StatementDriver {
     }
 
     func replyToKill(_ error: ReplyError?) { send(error.map { .error($0) } ?? .ok(ResultEnd(position: environment.appliedPosition.value))) }
+
+    // MARK: The direct path
+
+    func executionWillBegin(_ statement: Statement) {
+        scope.replies.willExecute(statement, at: .local)
+        countExecution()
+    }
+
+    func directExecutionSucceeded() {
+        // Writing the reply may have found the client gone.
+        guard let pipeline else { return }
+        scope.replies.markAsDirect()
+        if replayer.statementEnded() { pipeline.requestAnswered() }
+    }
+
+    func directExecutionWasHandedOver() { directExecution = nil }
+
+    /// Call before looking at the running statement, its lease or the machine's phase, which the direct path does not keep up to date.
+    func leaveDirectPath() { directExecution?.handOver() }
+
+    // MARK: Lanes
 
     /// Takes the next request off the queue if it is a read that may share a lane with the current one.
     private func takeNextRead(if isSuitable: (Classification) -> Bool) -> LocalStatement? {
@@ -256,6 +321,7 @@ final class StatementDriver {
     }
 
     func interrupt() {
+        leaveDirectPath()
         if localExecutor.interrupt() { return }
         guard let wait = positionWait.take() else { return _ = forwardingExecutor?.interrupt() }
         environment.appliedPosition.cancel(wait)
@@ -281,6 +347,7 @@ final class StatementDriver {
     }
 
     func close() {
+        directExecution.take()?.close()
         pipeline = nil
         scope.machine.clientDisconnected()
         scope.isReplaying = false

@@ -56,6 +56,7 @@ package final class MariaDBConnection: ChannelHandler {
     /// The number of requests that the server has not answered yet.
     package var inFlightCount: Int { requests.count }
     package var inTransaction: Bool { isOpen && status.contains(.inTransaction) }
+    package var allowsMultiStatements: Bool { target.allowsMultiStatements }
     package var autocommit: Bool { isOpen && status.contains(.autocommit) }
 
     // MARK: Requests
@@ -93,19 +94,20 @@ package final class MariaDBConnection: ChannelHandler {
     }
 
     /// Sends a request whose reply has the format given by `kind`, such as a prepared statement command.
-    func send(_ command: UInt8, _ payload: [UInt8], _ kind: RequestKind, _ sink: any ResultSink<DatabaseError>) {
+    ///
+    /// - Parameter statementID: precedes the payload, if it is given.
+    func send(_ command: UInt8, statementID: UInt32? = nil, _ payload: [UInt8], _ kind: RequestKind, _ sink: any ResultSink<DatabaseError>) {
         guard isOpen else { return sink.failed(.closed) }
         requests.append(RequestQueue.Request(sink: sink, streamOffset: channel.totalBytesWritten, kind: kind))
         if inFlightCount == 1 { expectNextReply() }
-        payload.withUnsafeBytes { writeCommand(command, $0) }
+        channel.write { output in
+            payload.withUnsafeBytes { PacketWriter.frame(command: command, statementID: statementID, $0, into: &output) }
+        }
     }
 
     /// Writes a command without registering a sink for a reply.
     func writeCommand(_ command: UInt8, _ payload: UnsafeRawBufferPointer) {
-        channel.write {
-            var sequence: UInt8 = 0
-            PacketWriter.frame(lead: command, payload, sequence: &sequence, into: &$0)
-        }
+        channel.write { PacketWriter.frame(command: command, statementID: nil, payload, into: &$0) }
     }
 
     /// Called once when the send buffer has room again. See `isSendBufferFull`.
@@ -159,7 +161,7 @@ package final class MariaDBConnection: ChannelHandler {
         isDelivering = true
         defer { isDelivering = false }
         do throws(PacketError) {
-            while !isPaused, isOpen, try processNextPacket() {}
+            while !isPaused, isOpen, !packets.isEmpty, try processNextPacket() {}
         } catch {
             closeWithError(DatabaseError.malformedReply)
         }
@@ -167,7 +169,11 @@ package final class MariaDBConnection: ChannelHandler {
     }
 
     private func processNextPacket() throws(PacketError) -> Bool {
-        try packets.deliverNextChunk(wholeBytesMax: Self.wholeRowBytesMax) { piece in
+        if let format = replyParser.rowFormat, let sink = requests.firstSink, sink.acceptsPieces, packets.deliverRows(format, { sink.rows($0) }) {
+            if sink.isFull { pause() }
+            return true
+        }
+        return try packets.deliverNextChunk(wholeBytesMax: Self.wholeRowBytesMax) { piece in
             if piece.isFirst, piece.isLast { self.process(piece.bytes) } else { self.process(piece) }
         }
     }

@@ -1,4 +1,5 @@
 import ClusterModel
+import Digests
 import MySQLProtocol
 
 /// A statement that a connection has prepared or is preparing.
@@ -19,7 +20,7 @@ final class ServerPreparedStatement {
 /// A connection's LRU cache of prepared statements, which saves work because sessions often prepare the same text.
 /// The key holds everything that affects a statement's meaning.
 struct PreparedStatementCache {
-    struct Key: Hashable {
+    struct Key: Equatable {
         let sql: [UInt8]
         let database: [UInt8]?
         let sqlMode: String?
@@ -29,33 +30,38 @@ struct PreparedStatementCache {
         /// The client's statement ID, for a statement that may open a cursor.
         var cursorStatementID: UInt32?
 
-        func hash(into hasher: inout Hasher) { sql.withUnsafeBytes { hasher.combine(bytes: $0) } }
+        var hash: UInt64 { sql.withUnsafeBytes { Digests.xxh3($0, seed: 0) } }
     }
 
     private static let cachedStatementsMax = 64
 
-    private var entries: [Key: (statement: ServerPreparedStatement, used: UInt64)] = [:]
+    /// A search of so few entries costs less than the hashing of a dictionary.
+    private var entries: [(hash: UInt64, used: UInt64, statement: ServerPreparedStatement)] = []
     private var useCounter: UInt64 = 0
     /// The statements for which the current session has or had a cursor, by the client's statement ID.
     private(set) var cursorStatements: [UInt32: ServerPreparedStatement] = [:]
 
     mutating func find(_ key: Key) -> ServerPreparedStatement? {
         if let cursor = key.cursorStatementID { return cursorStatements[cursor].flatMap { $0.key == key ? $0 : nil } }
-        guard let found = entries.index(forKey: key) else { return nil }
+        guard let found = index(of: key) else { return nil }
         useCounter += 1
-        entries.values[found].used = useCounter
-        return entries.values[found].statement
+        entries[found].used = useCounter
+        return entries[found].statement
+    }
+
+    private func index(of key: Key) -> Int? {
+        let hash: UInt64 = key.hash
+        return entries.indices.first { entries[$0].hash == hash && entries[$0].statement.key == key }
     }
 
     /// Stores a statement and returns the replaced or least recently used one, which the caller must close.
     mutating func insert(_ statement: ServerPreparedStatement) -> ServerPreparedStatement? {
         if let cursor = statement.key.cursorStatementID { return cursorStatements.updateValue(statement, forKey: cursor) }
         useCounter += 1
-        let replaced = entries.updateValue((statement, useCounter), forKey: statement.key)?.statement
-        if let replaced { return replaced }
-        guard entries.count > Self.cachedStatementsMax, let oldest = entries.min(by: { $0.value.used < $1.value.used }) else { return nil }
-        entries[oldest.key] = nil
-        return oldest.value.statement
+        let same: Int? = index(of: statement.key)
+        entries.append((statement.key.hash, useCounter, statement))
+        let oldest: Int? = entries.count > Self.cachedStatementsMax ? entries.indices.min { entries[$0].used < entries[$1].used } : nil
+        return (same ?? oldest).map { entries.remove(at: $0).statement }
     }
 }
 
@@ -63,6 +69,7 @@ extension PreparedStatementCache {
     mutating func removeCursor(_ statement: UInt32) -> ServerPreparedStatement? { cursorStatements.removeValue(forKey: statement) }
 
     mutating func removeAllCursors() -> [ServerPreparedStatement] {
+        guard !cursorStatements.isEmpty else { return [] }
         defer { cursorStatements = [:] }
         return Array(cursorStatements.values)
     }
@@ -101,16 +108,13 @@ extension MariaDBConnection {
         var key = cacheKey(sql, in: schema)
         key.cursorStatementID = values.cursorStatementID
         let statement = statementCache.find(key) ?? sendPipelinedPrepare(key, sink)
-        var id: [UInt8] = []
-        id.reserveCapacity(4 + values.payload.count)
-        id.append(littleEndian: statement.id)
         for long in values.longData {
-            var payload = id
+            var payload: [UInt8] = []
+            payload.append(littleEndian: statement.id)
             payload.append(littleEndian: long.parameter)
             (payload + long.bytes).withUnsafeBytes { writeCommand(Command.sendLongData, $0) }
         }
-        id += values.payload
-        send(values.kind.rawValue, id, .execution(statement), sink)
+        send(values.kind.rawValue, statementID: statement.id, values.payload, .execution(statement), sink)
     }
 
     /// Sends PREPARE without waiting for the reply. The EXECUTE that follows refers to the most recently prepared statement.
@@ -125,7 +129,7 @@ extension MariaDBConnection {
 
     private func cacheKey(_ sql: [UInt8], in schema: [UInt8]?) -> PreparedStatementCache.Key {
         PreparedStatementCache.Key(
-            sql: sql, database: schema, sqlMode: session.sqlMode, charset: session.variables["character_set_client"],
+            sql: sql, database: schema, sqlMode: session.sqlMode, charset: session.clientCharset,
             collationChangeCount: session.collationChangeCount)
     }
 
@@ -150,7 +154,9 @@ extension MariaDBConnection {
 
     package func hasCursor(_ statement: UInt32) -> Bool { statementCache.cursorStatements[statement] != nil }
     /// Whether any cursor has unfetched rows.
-    package var hasOpenCursors: Bool { statementCache.cursorStatements.values.contains(where: \.hasCursor) }
+    package var hasOpenCursors: Bool {
+        !statementCache.cursorStatements.isEmpty && statementCache.cursorStatements.values.contains(where: \.hasCursor)
+    }
     package func closeCursor(_ statement: UInt32) { if let own = statementCache.removeCursor(statement) { close(own) } }
     /// Closes all cursors, so that the connection's next user inherits none.
     package func closeCursors() { for own in statementCache.removeAllCursors() { close(own) } }

@@ -5,12 +5,25 @@ package import MySQLProtocol
 ///
 /// This is a class, so that reading one value from another module does not copy the others.
 package final class ReportedSession {
-    package private(set) var sqlMode: String?
+    package private(set) var sqlMode: String? { didSet { changeCount &+= 1 } }
     /// The tracked session variables other than `sql_mode`. A variable is missing until it has been set or read.
-    package private(set) var variables: [String: String] = [:]
+    package private(set) var variables: [String: String] = [:] {
+        didSet {
+            changeCount &+= 1
+            clientCharset = variables["character_set_client"]
+            isSQLAutoIsNullOn = ["ON", "1"].contains(variables["sql_auto_is_null"])
+            tracksTransactionForClient = variables[TransactionTracker.variable] != nil
+        }
+    }
+    // Every statement needs these three, so they are not looked up each time.
+    package private(set) var clientCharset: String?
+    package private(set) var isSQLAutoIsNullOn: Bool = false
+    private var tracksTransactionForClient: Bool = false
+    /// A number that changes whenever the server reports a variable or the database. `last_gtid` does not count.
+    package private(set) var changeCount: UInt = 0
     /// The number of times that the collation may have changed. The server does not report it after SET NAMES.
     private(set) var collationChangeCount: UInt = 0
-    package private(set) var database: [UInt8]?
+    package private(set) var database: [UInt8]? { didSet { changeCount &+= 1 } }
     /// The last `@@last_gtid`.
     package private(set) var lastGTID: GTID?
     private var transactionTracker: TransactionTracker = TransactionTracker()
@@ -28,7 +41,7 @@ package final class ReportedSession {
 
     /// Whether the server reports the transaction's state only because the node has asked for it.
     func hidesTransaction(in change: SessionChange) -> Bool {
-        change.transactionWrites != nil && variables[TransactionTracker.variable] == nil
+        change.transactionWrites != nil && !tracksTransactionForClient
     }
 
     /// Returns the GTID of what the statement committed, if anything.

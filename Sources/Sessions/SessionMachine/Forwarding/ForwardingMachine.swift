@@ -83,7 +83,7 @@ package struct ForwardingMachine {
     private var hasLostNamedLocks = false
     private var masterLevel: ForwardingLevel = .statements
     /// Whether the master has sent user variables that the session's local connection lacks.
-    private var hasCarriedVariables: Bool = false
+    private(set) var hasCarriedVariables: Bool = false
     /// Whether the last statement was lost on its way, so that it may have run.
     private(set) var mayHaveRunLostStatement: Bool = false
 

@@ -53,7 +53,7 @@ package struct ReplayMachine {
     private var phase = Phase.idle
     private var record: TransactionRecord?
     private var request: Request?
-    private var classification: Classification?
+    private var statement: Statement?
     private var hasExecuted = false
     private var hasClientID = false
     /// An error does not say whether its statement has begun a transaction, so no record may begin right after one.
@@ -70,7 +70,7 @@ package struct ReplayMachine {
     package var canSurviveSwitchover: Bool { record != nil && (request == nil || !hasExecuted || isRequestRepeatable) }
 
     private var isRequestRepeatable: Bool {
-        guard let request, let kind = classification else { return false }
+        guard let request, let kind = statement?.classification else { return false }
         return request.form.isPreparation || !kind.mayCommitTransaction || kind.beginsTransaction && record?.mayHaveWritten == false
     }
 
@@ -80,7 +80,7 @@ package struct ReplayMachine {
     package mutating func statementReceived(_ new: Request, hasID: Bool) {
         phase = .running
         request = new
-        classification = nil
+        statement = nil
         hasExecuted = false
         hasClientID = hasID
         attemptCount = 0
@@ -88,9 +88,13 @@ package struct ReplayMachine {
     }
 
     /// Begins a record if the statement may begin a transaction.
-    package mutating func classified(_ kind: Classification, _ state: borrowing SessionState, mode: LexicalMode, _ node: NodeConditions) {
+    package mutating func classified(_ statement: Statement, _ state: borrowing SessionState, mode: LexicalMode, _ node: NodeConditions) {
         guard case .running = phase else { return }
-        classification = kind
+        self.statement = statement
+        beginRecordIfNeeded(statement.classification, state, mode: mode, node)
+    }
+
+    private mutating func beginRecordIfNeeded(_ kind: Classification, _ state: borrowing SessionState, mode: LexicalMode, _ node: NodeConditions) {
         // After SET TRANSACTION alone, any other statement is a transaction of its own, which commits.
         if record?.hasBegun == false, !kind.beginsTransaction, !kind.setsOnlyNextTransaction { record = nil }
         if hasLastStatementFailed, state.isAutocommitOff { return }
@@ -125,6 +129,7 @@ package struct ReplayMachine {
                 request = nil
                 return nil
             }
+            let classification: Classification? = statement?.classification
             // A transaction that has not written has nothing to commit.
             let commitsNothing = classification?.transactionVerb == .commit(chain: false) && record?.mayHaveWritten == false
             let isSafe = isRequestRepeatable || error.isRolledBack || commitsNothing && classification?.statementCount == 1
@@ -134,9 +139,15 @@ package struct ReplayMachine {
     }
 
     private mutating func extendRecord(_ reply: ReplySummary, _ values: PinnedValues, _ state: borrowing SessionState) {
-        guard record != nil, let request else { return }
+        guard isRecording, let request else { return }
         guard state.hasReplayableTransaction else { return record = nil }
-        guard hasExecuted, !request.form.isPreparation, let kind = classification else { return }
+        guard hasExecuted, !request.form.isPreparation, let statement else { return }
+        extendRecord(by: request, statement.classification, reply, values, state)
+    }
+
+    private mutating func extendRecord(
+        by request: Request, _ kind: Classification, _ reply: ReplySummary, _ values: PinnedValues, _ state: borrowing SessionState
+    ) {
         record?.lastInsertID = state.local.lastInsertID
         var values = values
         if kind.rowChange == .insert, !kind.sessionFacts.contains(.setsLastInsertID) {

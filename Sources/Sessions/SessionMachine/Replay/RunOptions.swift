@@ -49,10 +49,16 @@ package struct RunOptions: Equatable, Sendable {
     package var isRepetition: Bool
     /// The ID to store with an autocommit write, by which its slave can find out whether it committed.
     package var outcomeID: TransactionID?
+    /// The ID to store with a COMMIT. A master that cannot do both in one step refuses the COMMIT with `ProtocolErrorCode.idGone`.
+    package var commitID: TransactionID?
     /// Whether the session last read on its slave, which can show a commit a moment before the master's database does.
     package var followsSlaveRead = false
     /// The counts that the session's earlier statements left on another node, so that no routine may read them.
     package var missingCounts: EarlierCounts = []
+
+    package var isEmpty: Bool {
+        pinnedValues == nil && !isRepetition && outcomeID == nil && commitID == nil && !followsSlaveRead && missingCounts.isEmpty
+    }
 
     package init(pinnedValues: PinnedValues? = nil, isRepetition: Bool = false, outcomeID: TransactionID? = nil) {
         self.pinnedValues = pinnedValues

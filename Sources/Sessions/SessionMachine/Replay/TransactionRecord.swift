@@ -31,6 +31,7 @@ package struct TransactionRecord {
 
     package static let bytesMax: Int = 1 << 20
     private static let entryOverheadBytes: Int = 64
+    private static let initialEntryCount: Int = 12
 
     let checkpoint: SessionCheckpoint
     /// The value of `NodeConditions.masterGeneration` when the transaction began on its current master.
@@ -86,6 +87,7 @@ package struct TransactionRecord {
         // The server reads its clock for each statement of a request, and one pin would give them all the same instant.
         if mayUseReplayTime || kind.statementCount > 1 || kind.hasCompoundStatement { values.unixTimeMicroseconds = 0 }
         if values.unixTimeMicroseconds == 0, !Self.ignoresTime(request, kind) { mayUseReplayTime = true }
+        if entries.isEmpty { entries.reserveCapacity(Self.initialEntryCount) }
         entries.append(Entry(sql: request.sql, form: request.form, values: values, checksum: reply.checksum))
         if !writes.contains(.unreported) {
             for index in entries.indices.reversed() {

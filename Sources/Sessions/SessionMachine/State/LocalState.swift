@@ -75,6 +75,8 @@ package struct LocalState {
     /// Whether the open transaction has changed data.
     package var hasWritten: Bool { connection.hasWritten }
     var transactionWrites: TransactionWrites { connection.transactionWrites }
+    var isInNodeDatabase: Bool { database?.elementsEqual("ddbnode".utf8) == true }
+    var hasIntactTransactionID: Bool { if case .intact = transactionIDStatus { true } else { false } }
     var hasUnreplayableSettings: Bool { hasUncopyableSettings || hasSetUserVariables }
     var transactionFeatures: TransactionFeatures { connection.transactionFeatures }
     var replaysAutocommitOff: Bool { settingsToReplay?.contains(Statement.autocommitOffSQL) ?? false }

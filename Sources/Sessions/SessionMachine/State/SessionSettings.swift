@@ -24,7 +24,10 @@ struct SessionSettings: Equatable {
     private static let countMax = 256
 
     /// The entries are in order. Each has the `version` that adding it produced.
-    private var entries: [(version: Int, setting: SessionSetting)] = []
+    private var entries: [(version: Int, setting: SessionSetting)] = [] {
+        didSet { hasUserVariables = entries.contains { $0.setting.variables == SessionSetting.userVariables } }
+    }
+    private(set) var hasUserVariables: Bool = false
     private(set) var version = 0
     /// The `wait_timeout` that the client chose, in seconds.
     private(set) var waitTimeoutSeconds: Int?
@@ -32,7 +35,6 @@ struct SessionSettings: Equatable {
     var statements: [[UInt8]] { statements(after: 0).map(\.sql) }
     var hasRoom: Bool { entries.count < Self.countMax }
     var setsTimestamp: Bool { entries.contains { $0.setting.variables.contains("timestamp") || $0.setting.variables.isEmpty } }
-    var hasUserVariables: Bool { entries.contains { $0.setting.variables == SessionSetting.userVariables } }
     var isReadOnly: Bool { entries.contains { $0.setting == .readOnly } }
 
     /// Whether the client has asked for REPEATABLE READ, as dump programs do before they begin their snapshot.

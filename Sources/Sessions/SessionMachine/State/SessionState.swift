@@ -205,6 +205,12 @@ package struct SessionState {
         }
     }
 
+    /// Whether a driver's next statement finds no loss to report, no state to move and no transaction ID to store.
+    func isSettled(on node: borrowing NodeConditions) -> Bool {
+        isDriverClient && stateLoss == nil && seenRoleChangeCount == node.roleChangeCount && !isAutocommitOffPending && !isHeldForSwitchover
+            && !forwarding.hasCarriedVariables && transactionIDs.nextID == nil && transactionIDs.missingID == nil && local.hasIntactTransactionID
+    }
+
     // MARK: Diagnostics
 
     private var diagnosticsPlace: DiagnosticsOrigin.Place {
@@ -402,7 +408,7 @@ package struct SessionState {
     }
 
     /// Whether the slave that forwards this session may give the open transaction an ID before its COMMIT.
-    package var acceptsCommitID: Bool { local.transactionIDStatus == .intact }
+    package var acceptsCommitID: Bool { local.hasIntactTransactionID }
 
     // MARK: Local statements
 
@@ -413,21 +419,25 @@ package struct SessionState {
         if role == .master {
             if kind.rollsBack || kind.beginsWriteTransaction { local.clearTransactionIDDoubt() }
             do throws(ReplyError) {
-                if kind.isWrite, local.database?.elementsEqual("ddbnode".utf8) == true { throw .nodeOwnedDatabase }
+                if kind.isWrite, local.isInNodeDatabase { throw .nodeOwnedDatabase }
                 if let id { plan = try TransactionIDPlan(id, kind, pins: local.pins, features: local.transactionFeatures) }
             } catch {
                 transactionIDs.clearMissingID()
                 throw error
             }
         }
+        localExecutionBegan(kind, role: role, applied: applied)
+        return plan
+    }
+
+    package mutating func localExecutionBegan(_ kind: Classification, role: Role, applied: @autoclosure () -> Position) {
         lastRanOnMaster = false
         if snapshotPlacement != .master {
             let isInSnapshot = snapshotPlacement != .undecided && local.inTransaction && !kind.endsTransaction
             snapshotPlacement =
                 role == .slave && kind.sessionFacts.contains(.beginsSnapshot)
-                ? .local(hasRead: false, at: applied) : isInSnapshot ? .local(hasRead: true, at: applied) : .undecided
+                ? .local(hasRead: false, at: applied()) : isInSnapshot ? .local(hasRead: true, at: applied()) : .undecided
         }
-        return plan
     }
 
     /// Records the settings that a local statement made, so that the session can continue on another connection or node.

@@ -57,6 +57,13 @@ struct RequestPipeline {
         return request
     }
 
+    /// Numbers a small request that begins without having been queued.
+    mutating func beginUnqueuedRequest() -> UInt64 {
+        lastReceivedNumber += 1
+        lastBegunNumber += 1
+        return lastBegunNumber
+    }
+
     mutating func allBegunRequestsAnswered(unreadBytes: @autoclosure () -> Int) {
         runningRequestBytes = 0
         if bytesChargedToBudget > 0 { updateMemoryUsage(unreadBytes: unreadBytes()) }

@@ -11,7 +11,15 @@ struct CallersCountCheck {
     /// Whether `check` has anything to do.
     static func isNeeded(for statement: LocalStatement, _ scope: SessionScope) -> Bool {
         statement.countsReadByRoutines == nil && statement.statement.mayCallRoutine
-            && (scope.localState.savedRowCount != nil || !missingCounts(for: statement, scope).isEmpty)
+            && (statement.options.pinnedValues != nil || statement.transactionIDPlan != nil || mayMissCounts(statement.options, scope))
+    }
+
+    /// Whether the session's connection may lack a count of its earlier statements.
+    static func mayMissCounts(_ options: RunOptions, _ scope: SessionScope) -> Bool {
+        !options.missingCounts.isEmpty
+            || inPlace(&scope.state) { [replies = scope.replies] in
+                $0.local.savedRowCount != nil || !$0.missingCounts(hadConditions: replies.hadConditions).isEmpty
+            }
     }
 
     private static func missingCounts(for statement: LocalStatement, _ scope: SessionScope) -> EarlierCounts {

@@ -2,7 +2,6 @@ import MariaDBConnector
 import StatementGate
 
 enum Charsets {
-    static let clientVariableName = "character_set_client"
     static let resultsVariableName = "character_set_results"
 
     /// Returns the character set in which the gate parses SQL. An unsupported one gives UTF-8, because the node resets such a session to UTF-8.
@@ -13,32 +12,37 @@ enum Charsets {
 
     /// Returns the name of the connection's client character set if the gate cannot parse SQL in it.
     static func unreadableCharset(of connection: MariaDBConnection) -> String? {
-        connection.session.variables[clientVariableName].flatMap { (ClientCharset(name: $0) ?? .unreadable) == .unreadable ? $0 : nil }
+        connection.session.clientCharset.flatMap { (ClientCharset(name: $0) ?? .unreadable) == .unreadable ? $0 : nil }
     }
 }
 
 /// Derives the lexical mode from a connection's variables, and parses them again only when they change.
 struct LexicalModeCache {
+    /// The cache retains the session, so that no other can have its identity.
+    private var session: ReportedSession?
+    private var changeCount: UInt = 0
     private var sqlMode: String?
     private var charset: String?
-    private var mode = LexicalMode.standard
+    /// It is nil if the session has the default mode.
+    private var mode: LexicalMode?
 
-    mutating func mode(of connection: MariaDBConnection, default defaultMode: LexicalMode) -> LexicalMode {
-        let sqlMode = connection.session.sqlMode
-        let charset = connection.session.variables[Charsets.clientVariableName]
-        // The server reports only the variables that the session has changed.
-        guard sqlMode != nil || charset != nil else { return defaultMode }
-        if sqlMode != self.sqlMode || charset != self.charset {
-            self.sqlMode = sqlMode
-            self.charset = charset
-            mode = sqlMode.map { LexicalMode(sqlMode: $0) } ?? defaultMode
-            mode.charset = Charsets.parsingCharset(charset)
+    mutating func mode(of connection: MariaDBConnection, default defaultMode: @autoclosure () -> LexicalMode) -> LexicalMode {
+        let reported: ReportedSession = connection.session
+        guard reported !== session || reported.changeCount != changeCount else { return mode ?? defaultMode() }
+        session = reported
+        changeCount = reported.changeCount
+        if reported.sqlMode != sqlMode || reported.clientCharset != charset {
+            sqlMode = reported.sqlMode
+            charset = reported.clientCharset
+            // The server reports only the variables that the session has changed.
+            mode = sqlMode.map { LexicalMode(sqlMode: $0) } ?? (charset == nil ? nil : defaultMode())
+            mode?.charset = Charsets.parsingCharset(charset)
         }
-        return mode
+        return mode ?? defaultMode()
     }
 }
 
 extension MariaDBConnection {
     /// The character set of the statements on this connection.
-    var charset: String { session.variables[Charsets.clientVariableName] ?? "utf8mb4" }
+    var charset: String { session.clientCharset ?? "utf8mb4" }
 }

@@ -96,9 +96,8 @@ final class ConnectionLease {
     /// runs long, or a routine that commits many times, does not time out.
     ///
     /// - Parameter seen: the position that the commit was first seen to wait for, and the number of checks that saw it since.
-    func scheduleCommitTimeoutCheck(seen: (position: Position, checks: Int)? = nil, timedOut: @escaping (Position) -> Void) {
-        commitCheckTimer = environment.loop.after(milliseconds: max(1, environment.settings.replication.ackTimeoutMs / Self.checksPerAckTimeout)) {
-            [self] in
+    func scheduleCommitTimeoutCheck(elapsedMs: Int = 0, seen: (position: Position, checks: Int)? = nil, timedOut: @escaping (Position) -> Void) {
+        commitCheckTimer = environment.loop.after(milliseconds: Self.commitCheckIntervalMs(environment) - elapsedMs) { [self] in
             let state = "(SELECT state FROM information_schema.processlist WHERE id=\(connection.connectionID))"
             environment.administratorConnection.query("SELECT \(state) AS state, @@GLOBAL.gtid_binlog_pos AS binlog") { [self] result in
                 guard commitCheckTimer != nil else { return }
@@ -111,6 +110,10 @@ final class ConnectionLease {
                 if now.1 >= Self.checksPerAckTimeout { timedOut(position) } else { scheduleCommitTimeoutCheck(seen: now, timedOut: timedOut) }
             }
         }
+    }
+
+    static func commitCheckIntervalMs(_ environment: SessionEnvironment) -> Int {
+        max(1, environment.settings.replication.ackTimeoutMs / checksPerAckTimeout)
     }
 
     func cancelCommitTimeoutCheck() { environment.loop.cancel(commitCheckTimer.take()) }

@@ -33,7 +33,7 @@ final class LocalExecutor: StatementExecutor {
     }
 
     private var environment: SessionEnvironment { scope.environment }
-    private var runner: StatementRunner { StatementRunner(scope: scope, connections: connection, executor: self) }
+    var runner: StatementRunner { StatementRunner(scope: scope, connections: connection, executor: self) }
 
     var connectionFacts: LocalConnection {
         var facts = LocalConnection()
@@ -42,8 +42,16 @@ final class LocalExecutor: StatementExecutor {
         guard let pinned = connection.pinnedConnection else { return facts }
         facts.status = pinned.isOpen ? .pinned : .pinnedButClosed
         facts.hasTransactionID = pinned.transaction != nil
-        facts.isSQLAutoIsNullOn = environment.role == .slave && ["ON", "1"].contains(pinned.session.variables["sql_auto_is_null"])
+        facts.isSQLAutoIsNullOn = environment.role == .slave && pinned.session.isSQLAutoIsNullOn
         return facts
+    }
+
+    /// The connection on which a plain statement can run without preparation, if the session holds one.
+    var readyConnection: MariaDBConnection? {
+        guard privilegedConnections == nil, sharedReads.lastSharedStatement == nil, let held = connection.heldConnection, held.transaction == nil,
+            held.session.database == scope.localState.database, environment.role == .master || !held.session.isSQLAutoIsNullOn
+        else { return nil }
+        return held
     }
 
     // MARK: Choosing a connection

@@ -17,13 +17,15 @@ final class ReplyStream: ResultSink {
     let acceptsPieces = true
     /// Whether the statement is a read, including one that takes locks or calls functions.
     let isReadQuery: Bool
-    let beganNs = EventLoop.nowNanoseconds()
+    private(set) var beganNs = EventLoop.nowNanoseconds()
     private(set) var hasSentToClient = false
     /// The last insert ID that a result reported, or 0.
     private(set) var insertID: UInt64 = 0
     /// The GTID of the last commit that a result reported.
     var gtid: GTID?
     private(set) var changedSession = false
+    /// Whether an `InsertIDProbe` has read the session's LAST_INSERT_ID() after the statement.
+    var hasProbedInsertID: Bool = false
     /// Whether the reply's first value is 1. It is tracked only for a statement that takes or releases a named lock.
     private(set) var returnedOne = false
     private let tracksFirstValue: Bool
@@ -55,6 +57,13 @@ final class ReplyStream: ResultSink {
         isReadQuery = statement.classification.classes.isSubset(of: Self.queryClasses)
     }
 
+    /// Continues a reply that another sink has begun.
+    func takeOver(beganNs: UInt64, isInResultSet: Bool) {
+        self.beganNs = beganNs
+        self.isInResultSet = isInResultSet
+        hasSentToClient = isInResultSet
+    }
+
     var writtenBytes: UInt64 { replies.writtenBytes - writtenBytesAtStart }
     var isFull: Bool { !discardsResults && replies.isFull }
 
@@ -74,6 +83,11 @@ final class ReplyStream: ResultSink {
         }
         if !discardsResults { replies.row(row) }
     }
+
+    func rows(_ rows: RowPackets) {
+        if tracksFirstValue { rows.forEach { row(ResultRow(payload: $0)) } } else if !discardsResults { replies.rows(rows) }
+    }
+
     func piece(_ piece: PayloadChunk) { if !discardsResults { replies.piece(piece) } }
     func wantsFile(_ name: [UInt8]) { replies.wantsFile(name) }
     func progress(_ report: [UInt8]) { if !discardsResults { replies.progress(report) } }

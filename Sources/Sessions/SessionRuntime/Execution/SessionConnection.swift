@@ -14,6 +14,8 @@ final class SessionConnection {
     private(set) var lastPooledConnectionID: UInt?
     /// Whether the session has ever read a previous statement's warnings or counts. If so, its reads no longer use shared connections.
     var hasReadDiagnostics = false
+    /// Whether the session's last INSERT has reported an ID, so that its next one will probably need an `InsertIDProbe`.
+    var expectsInsertID: Bool = false
     /// The connection that has the last statement's warnings or counts. It is kept until another session needs it.
     private(set) var diagnosticsConnection: MariaDBConnection? {
         didSet { environment.sharedState.adjustCount(retainedConnections: (diagnosticsConnection == nil ? 0 : 1) - (oldValue == nil ? 0 : 1)) }
@@ -28,6 +30,17 @@ final class SessionConnection {
 
     private var environment: SessionEnvironment { scope.environment }
     var currentConnection: MariaDBConnection? { lease?.connection ?? pinnedConnection }
+
+    /// The connection that ran the session's last statement, if the session still holds it and may use it for any statement.
+    var heldConnection: MariaDBConnection? {
+        guard lease == nil, let held = pinnedConnection ?? diagnosticsConnection, held.isOpen,
+            held.residue.lastSessionID == scope.identity.clientNumber
+        else { return nil }
+        guard pinnedConnection == nil else { return diagnosticsConnection == nil ? held : nil }
+        environment.pool.checkPrivilegeGeneration()
+        return environment.pool.isCurrent(held) ? held : nil
+    }
+
     var lastConnectionID: UInt? { pinnedConnection?.connectionID ?? lastPooledConnectionID }
     var isWaitingForPool: Bool { poolTicket != nil }
 
@@ -95,18 +108,31 @@ final class SessionConnection {
         scope.localState.statementEnded()
         scope.localState.databaseChanged(to: connection.session.database)
         connection.residue.lastSessionID = scope.identity.clientNumber
+        pinOrRelease(connection, retainingDiagnostics: retainingDiagnostics)
+    }
+
+    /// Takes `heldConnection` into use without a lease. `beginLease` or `pinOrRelease` follows.
+    func useHeldConnection() { if diagnosticsConnection != nil { diagnosticsConnection = nil } }
+
+    /// Whether so little of the pool is in use that a session may keep a connection that it does not need.
+    var mayRetainConnection: Bool { environment.pool.inUseCount < environment.pool.limits.connectionsMax / 2 }
+
+    func pinOrRelease(_ connection: MariaDBConnection, retainingDiagnostics: @autoclosure () -> Bool) {
         // A connection that broke during the node's own queries is treated as if it had broken just after them. If it held state, it stays
         // pinned, so that the next statement reports the loss.
         scope.localState.recordServerStatus(
             inTransaction: connection.status.contains(.inTransaction), autocommit: connection.status.contains(.autocommit),
             hasCursors: connection.hasOpenCursors, writes: connection.session.transactionWrites)
-        guard scope.localPins.isEmpty else { return pinnedConnection = connection }
+        guard scope.localPins.isEmpty else {
+            if pinnedConnection !== connection || mayHoldNamedLocks || isListedAsLockHolder { pinnedConnection = connection }
+            return
+        }
         guard connection.isOpen else { return discardWithSessionState(connection) }
         pinnedConnection = nil
         lastPooledConnectionID = connection.connectionID
         connection.closeCursors()
         connection.residue.isReserved = scope.state.isDriverClient || hasReadDiagnostics
-        if retainingDiagnostics { diagnosticsConnection = connection } else { environment.pool.release(connection) }
+        if retainingDiagnostics() { diagnosticsConnection = connection } else { environment.pool.release(connection) }
     }
 
     /// Ends the lease of a connection that the statement never reached.
@@ -135,12 +161,25 @@ final class SessionConnection {
     }
 
     /// Fails the statement and orphans its commit if that waits too long for a quorum.
-    func enforceCommitTimeout(of statement: LocalStatement, _ lease: ConnectionLease) {
-        lease.scheduleCommitTimeoutCheck { [self] position in
+    func enforceCommitTimeout(of statement: LocalStatement, _ lease: ConnectionLease, elapsedMs: Int = 0) {
+        lease.scheduleCommitTimeoutCheck(elapsedMs: elapsedMs) { [self] position in
             let error = lease.noQuorumError(position, hadState: !scope.localPins.isEmpty)
             orphanRunningCommit()
             statement.refuse(error)
         }
+    }
+
+    /// Gives the connection the session's LAST_INSERT_ID(). Functions, triggers and views may read it even if the SQL does not mention it.
+    func restoreInsertID(on connection: MariaDBConnection) {
+        let id: UInt64 = scope.localState.lastInsertID
+        guard connection.residue.claimInsertID(id, for: scope.identity.clientNumber) else { return }
+        // The statement need not wait for this SET, which fails only if the connection does.
+        connection.query("SET last_insert_id=\(id)") { _ in }
+    }
+
+    /// Returns a probe to send behind the statement, if it will probably need one.
+    func makeInsertIDProbe(for statement: Statement) -> InsertIDProbe? {
+        expectsInsertID && statement.classification.rowChange == .insert && statement.isPlain ? InsertIDProbe() : nil
     }
 
     // MARK: Pinning

@@ -187,24 +187,44 @@ struct StatementRunner {
         lease.variablesBefore = connection.session.variables
         lease.sqlModeBefore = connection.session.sqlMode
         let rowCount = statement.statement.form.executesStatement ? scope.localState.takeSavedRowCount() : nil
-        if !facts.contains(.readsDiagnostics) || rowCount != nil { restoreInsertID(on: connection) }
+        if !facts.contains(.readsDiagnostics) || rowCount != nil { connections.restoreInsertID(on: connection) }
         if let rowCount, !RowCountRestorer.restore(rowCount, before: statement, on: connection, mode: connections.lexicalMode) {
             return refuse(statement, .diagnosticsGone)
         }
         var prepared = statement
         if environment.role == .master, scope.state.isDriverClient { prepared.unpinSQL = pinValues(of: statement, on: connection) }
-        let statement = prepared
+        let probe: InsertIDProbe? = prepared.unpinSQL == nil ? connections.makeInsertIDProbe(for: statement.statement) : nil
+        connection.execute(statement.statement.sql, as: statement.statement.form, awaitReply(to: prepared, lease, probe))
+        probe?.send(on: connection)
+    }
+
+    /// Returns the sink for the reply, which concludes the statement.
+    ///
+    /// - Parameter elapsedMs: the time since the statement was sent.
+    func awaitReply(to statement: LocalStatement, _ lease: ConnectionLease, _ probe: InsertIDProbe?, elapsedMs: Int = 0) -> ReplyStream {
+        let connection: MariaDBConnection = lease.connection
         let stream = ReplyStream(statement, isDriver: scope.state.isDriverClient, applied: environment.appliedPosition, connection: connection) {
             stream, end in
-            guard let plan = statement.transactionIDPlan else {
-                ids.trackIDAfterStatement(statement, end, stream)
-                return statementEnded(statement, end, stream, lease)
+            guard let probe else { return replyEnded(statement, end, stream, lease) }
+            probe.whenAnswered {
+                stream.gtid = probe.gtid ?? stream.gtid
+                if lease.isActive { stream.hasProbedInsertID = probe.record(affectedRows: try? end.get().affectedRows, in: scope, connection) }
+                replyEnded(statement, end, stream, lease)
             }
-            ids.completePlan(plan, statement, end, stream) { statementEnded(statement, $0, stream, lease) }
         }
         lease.replyStream = stream
-        if lease.mayCommit, environment.commitsWaitForQuorum { connections.enforceCommitTimeout(of: statement, lease) }
-        connection.execute(statement.statement.sql, as: statement.statement.form, stream)
+        if lease.mayCommit, environment.commitsWaitForQuorum { connections.enforceCommitTimeout(of: statement, lease, elapsedMs: elapsedMs) }
+        return stream
+    }
+
+    private func replyEnded(_ statement: LocalStatement, _ end: ReplyStream.End, _ stream: ReplyStream, _ lease: ConnectionLease) {
+        if statement.classification.rowChange == .insert, case .success = end { connections.expectsInsertID = stream.insertID != 0 }
+        let ids: TransactionIDRecorder = TransactionIDRecorder(scope: scope, connections: connections, lease: lease)
+        guard let plan = statement.transactionIDPlan else {
+            ids.trackIDAfterStatement(statement, end, stream)
+            return statementEnded(statement, end, stream, lease)
+        }
+        ids.completePlan(plan, statement, end, stream) { statementEnded(statement, $0, stream, lease) }
     }
 
     /// Fixes the values that a replay of the statement needs. Returns the SQL that undoes this, if any.
@@ -228,14 +248,6 @@ struct StatementRunner {
         // The server may forbid setting the time. The statement then runs unpinned, and a replay still compares its reply.
         connection.query(pin) { _ in }
         return unpin
-    }
-
-    /// Gives the connection the session's LAST_INSERT_ID(). Functions, triggers and views may read it even if the SQL does not mention it.
-    private func restoreInsertID(on connection: MariaDBConnection) {
-        let id: UInt64 = scope.localState.lastInsertID
-        guard connection.residue.claimInsertID(id, for: scope.identity.clientNumber) else { return }
-        // The statement need not wait for this SET, which fails only if the connection does.
-        connection.query("SET last_insert_id=\(id)") { _ in }
     }
 
     private func statementEnded(_ statement: LocalStatement, _ end: ReplyStream.End, _ stream: ReplyStream, _ lease: ConnectionLease) {
@@ -290,8 +302,10 @@ struct StatementRunner {
     private func readState(_ statement: LocalStatement, _ end: ReplyStream.End, _ stream: ReplyStream, _ lease: ConnectionLease) {
         let connection = lease.connection
         let succeeded = (try? end.get()) != nil
-        let readsInsertID = StateReader.mayHaveChangedInsertID(
-            statement.statement, reported: succeeded ? stream.insertID : nil, from: scope.localState.lastInsertID)
+        let readsInsertID =
+            !stream.hasProbedInsertID
+            && StateReader.mayHaveChangedInsertID(
+                statement.statement, reported: succeeded ? stream.insertID : nil, from: scope.localState.lastInsertID)
         let reader: StateReader = StateReader(scope: scope, lease: lease)
         let hiddenNames: [String] =
             stream.changedSession || !succeeded ? reader.hiddenNames(after: statement.statement, mode: connections.lexicalMode) : []
@@ -300,7 +314,7 @@ struct StatementRunner {
             return readUntrackedVariables(statement, end, stream, lease)
         }
         // If the query fails, the reply's insert ID is the best that is known.
-        if stream.insertID != 0 {
+        if stream.insertID != 0, !stream.hasProbedInsertID {
             scope.localState.insertIDReported(stream.insertID)
             connection.residue.insertIDReported(stream.insertID, to: scope.identity.clientNumber)
         }
@@ -387,10 +401,11 @@ struct StatementRunner {
         if scope.localState.recordSuccess(statement.classification, changedSession: stream.changedSession) { connection.residue.needsReset = true }
         releasePins(after: statement, stream, lease, succeeded: true)
         if facts.contains(.setsReadWriteMode) { connections.makeReadOnlyOnSlave(connection) }
-        // ROW_COUNT() after a write is rare, so the connection is retained for it only while less than half of the pool is in use.
+        // ROW_COUNT() after a write is rare, and the direct path after a transaction is optional.
         let mayBeAsked =
             result.warningCount > 0 || !facts.isDisjoint(with: [.readsDiagnostics, .countsFoundRows])
-            || statement.classification.isWrite && environment.pool.inUseCount < environment.pool.limits.connectionsMax / 2
+            || (statement.classification.isWrite || scope.state.isDriverClient && statement.classification.endsTransaction)
+                && connections.mayRetainConnection
         connections.pinOrReleaseConnection(retainingDiagnostics: mayBeAsked)
         statement.onOutcome(.succeeded())
     }

@@ -120,6 +120,18 @@ struct TransactionIDRecorder {
         }
     }
 
+    /// Refuses a COMMIT that has not run, because the ID before it could not be stored. `otherwise` is called if the transaction is gone too.
+    func refuseCommit(_ statement: LocalStatement, lacking id: TransactionID, otherwise: @escaping () -> Void) {
+        outcomes.transactionEnded(on: connection)
+        guard lease.isActive else { return otherwise() }
+        lease.mayCommit = false
+        lease.query(Self.statusProbeSQL) { _ in
+            guard connection.inTransaction else { return otherwise() }
+            connections.pinOrReleaseConnection()
+            statement.refuse(.transactionGone(id))
+        }
+    }
+
     // MARK: After the statement
 
     /// Tracks the transaction's ID across a statement that has no plan of its own.
@@ -167,13 +179,14 @@ struct TransactionIDRecorder {
             (scope.replies.clientSink as? ForwardedReplies)?.announce(result)
         }
         let known = scope.localState.lastInsertID
-        guard StateReader.mayHaveChangedInsertID(statement.statement, reported: stream.insertID, from: known) else {
+        guard !stream.hasProbedInsertID, StateReader.mayHaveChangedInsertID(statement.statement, reported: stream.insertID, from: known) else {
             send(known)
             return next()
         }
         connection.query("VALUES (\(StateReader.countColumns)) LIMIT 1") { found in
             if lease.isActive, let row = (try? found.get())?.rows.first {
                 StateReader(scope: scope, lease: lease).saveCounts(row)
+                stream.hasProbedInsertID = true
                 send(scope.localState.lastInsertID)
             }
             next()

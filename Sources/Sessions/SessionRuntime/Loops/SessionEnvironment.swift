@@ -69,6 +69,7 @@ package final class SessionEnvironment {
     let statefulRoutines: StatefulRoutines
     let variableAssigningRoutines: StatefulRoutines
     private let objectCatalog: ObjectCatalog
+    private var generationWithoutCountReaders: Int?
     /// The loop time at which the current switchover began, if there is one.
     private(set) var switchoverBeganAtMs: Int?
     let meter: LoopMeter
@@ -126,6 +127,7 @@ package final class SessionEnvironment {
         let replay = facts.settings.failover.replay
         conditions.replaysTransactions = replay != .off
         conditions.replaysAutocommitWrites = replay == .all
+        conditions.allowsStandingDecisions = facts.settings.session.usesDirectPath
         if (facts.masterAddress, facts.epoch, facts.roleChangeCount) != (node.masterAddress, node.epoch, node.roleChangeCount) {
             conditions.masterGeneration += 1
         }
@@ -182,6 +184,17 @@ package final class SessionEnvironment {
         // A slave does not count the DDL that it applies, so its lists expire instead.
         let period: Int = role == .slave ? EventLoop.nowMs() / ObjectCatalog.lifetimeOnSlaveMs : 0
         objectCatalog.names(reaching: hazard, generation: generation + period, done: done)
+    }
+
+    /// Whether the master is known to have no routine that reads a count of its caller. If that is not known yet, it finds out for the next call.
+    func hasNoCountReaders() -> Bool {
+        let generation: Int = sharedState.routineGeneration + conditions.roleChangeCount
+        if generationWithoutCountReaders == generation { return true }
+        var emptyCount: Int = 0
+        let counts: [EarlierCounts] = EarlierCounts.all.members
+        for count in counts { objects(reaching: .callersCount(count)) { if $0?.isEmpty == true { emptyCount += 1 } } }
+        if emptyCount == counts.count { generationWithoutCountReaders = generation }
+        return emptyCount == counts.count
     }
 
     /// Stops opening connections for clients' statements.

@@ -16,6 +16,7 @@ package final class LoopMeter: Sendable {
         let group = statement.group.rawValue
         lockedCounters.withLock {
             $0.statementsByGroup[group].add(run)
+            if run.isDirect { $0.directStatementCount += 1 }
             if isSlow { $0.slowStatementCount += 1 }
         }
         lockedDigestTable.withLock { $0.add(run, shape: statement.shapeHash) { statement.digestText() } }

@@ -43,13 +43,19 @@ final class MeasuredReplies: ReplySink {
 
     func willExecute(_ execution: Execution, _ scope: SessionScope) {
         if execution.capturesResult { capture = ([], !execution.statement.form.isText) }
-        currentRun.isForwarded = execution.location == .master
-        hasResultSet = false
-        parsingTracker.willExecute(execution.statement)
+        willExecute(execution.statement, at: execution.location)
         guard execution.statement.classification.sessionFacts.contains(.listsVariables) else { return }
         let isBinary = !execution.statement.form.isText
         endpointFilter = EndpointFilter(scope.endpoints, database: scope.environment.database?.target?.endpoint, isBinary: isBinary)
     }
+
+    func willExecute(_ statement: Statement, at location: Execution.Location) {
+        currentRun.isForwarded = location == .master
+        hasResultSet = false
+        parsingTracker.willExecute(statement)
+    }
+
+    func markAsDirect() { currentRun.isDirect = true }
 
     /// Records the current statement's statistics. A forwarded statement is counted only on the node that its client is connected to.
     ///
@@ -117,6 +123,17 @@ final class MeasuredReplies: ReplySink {
         currentRun.rowCount &+= 1
         guard let filtered = endpointFilter?.rewrittenRow(row.payload) else { return clientSink.row(row) }
         filtered.withUnsafeBytes { clientSink.row(ResultRow(payload: $0)) }
+    }
+
+    func rows(_ rows: RowPackets) {
+        guard capture == nil, endpointFilter == nil, !isMuted else { return rows.forEach { row(ResultRow(payload: $0)) } }
+        if var checksum = summary?.checksum {
+            rows.forEach { checksum = Digests.xxh3($0, seed: checksum) }
+            summary?.checksum = checksum
+            summary?.hasReachedClient = true
+        }
+        currentRun.rowCount &+= rows.count
+        clientSink.rows(rows)
     }
 
     func piece(_ piece: PayloadChunk) {

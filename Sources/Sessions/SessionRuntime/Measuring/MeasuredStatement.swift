@@ -5,7 +5,7 @@ import Telemetry
 /// The timing and classification of a client's statement, from the start of its processing until its reply.
 struct MeasuredStatement: Sendable {
     let sql: [UInt8]
-    private let beganNs = EventLoop.nowNanoseconds()
+    let beganNs = EventLoop.nowNanoseconds()
     private var classification: (classes: StatementClasses, mode: LexicalMode)?
     private(set) var shapeHash: UInt64 = 0
     private var isSingleStatement = false

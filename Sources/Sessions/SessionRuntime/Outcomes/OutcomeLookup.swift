@@ -29,6 +29,7 @@ struct OutcomeLookup {
 
     /// Finds the definitive outcome. This node must be the master, because only the master knows that a transaction did not commit.
     func findOnMaster(_ id: TransactionID, _ done: @escaping Completion) {
+        outcomes.raiseFence(to: id)
         if outcomes.isUndecided(id) { return done(.success(.open)) }
         guard let session = outcomes.lostConnectionID(of: id) else { return findInTable(id, done) }
         // The connection broke, and its server thread may still be committing.

@@ -16,6 +16,8 @@ package final class OutcomeRegistry: Sendable {
         var lostConnectionIDs: [TransactionID: UInt] = [:]
         var recentOutcomes = OutcomeCache(entriesMax: OutcomeRegistry.cachedOutcomesMax)
         var uptimeClock: ClusterUptimeClock?
+        /// The greatest automatic ID whose outcome a node has asked for.
+        var fence: String = ""
     }
 
     private let appliedPosition: AppliedPosition
@@ -32,11 +34,15 @@ package final class OutcomeRegistry: Sendable {
     // MARK: Open transactions
 
     /// Assigns the ID to the transaction on `connection`. Returns false if another undecided transaction has it.
-    func assignID(_ id: TransactionID, on connection: MariaDBConnection) -> Bool {
-        guard !isAwaitingQuorum(id) else { return false }
+    ///
+    /// - Parameter obeysFence: whether the ID arrives with its COMMIT. Its slave may have given that request up and told the client of a
+    ///   rollback, so it is refused if its outcome may have been asked for.
+    func assignID(_ id: TransactionID, on connection: MariaDBConnection, obeysFence: Bool = false) -> Bool {
+        guard id.isAutomatic || !isAwaitingQuorum(id) else { return false }
         let new = IdentifiedTransaction(id)
         let own = connection.transaction
         let isFree = state.withLock { state in
+            if obeysFence, id.description <= state.fence { return false }
             if let holder = state.openTransactions[id], holder.isOpen, holder !== own { return false }
             state.openTransactions[id] = new
             return true
@@ -44,6 +50,9 @@ package final class OutcomeRegistry: Sendable {
         if isFree { connection.transaction = new }
         return isFree
     }
+
+    /// Call before a lookup of the ID. See `assignID`.
+    func raiseFence(to id: TransactionID) { if id.isAutomatic { state.withLock { $0.fence = max($0.fence, id.description) } } }
 
     /// Ends the connection's transaction if the statement ended it. If the server rolled it back after an error, that shows only with the next
     /// statement, and the transaction counts as open until then.

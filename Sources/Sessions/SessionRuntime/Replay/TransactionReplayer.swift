@@ -28,7 +28,7 @@ final class TransactionReplayer {
 
     func classified(_ statement: Statement?, mode: LexicalMode) {
         guard scope.state.isDriverClient else { return }
-        if let statement { inPlace(&scope.state) { machine.classified(statement.classification, $0, mode: mode, environment.conditions) } }
+        if let statement { inPlace(&scope.state) { machine.classified(statement, $0, mode: mode, environment.conditions) } }
         if inPlace(&machine, { $0.isRecording }), scope.replies.summary == nil { scope.replies.summary = ReplySummary() }
     }
 

@@ -92,6 +92,9 @@ package struct Classification: Sendable, Equatable {
     var endpointReferences: [EndpointVariables.Reference] = []
     package var refersToEndpoints: Bool { !endpointReferences.isEmpty }
 
+    /// Whether the text has an unscoped variable, a definer or a reference to an endpoint.
+    package var mayNeedRewriting: Bool { !unscopedVariableOffsets.isEmpty || namesDefiner || refersToEndpoints }
+
     package internal(set) var assignments = VariableAssignments()
 
     /// The global variables that the text assigns, in order, if it is certain that they run.

@@ -11,25 +11,30 @@ package func decide(
     master: @autoclosure () -> String
 ) -> GateDecision {
     switch result {
-    case .failure(let unsorted):
-        return .refuse(refusal(of: unsorted))
-    case .success(let classification):
-        if classification.statementCount > 1, !options.allowsMultipleStatements {
-            let message = "a request may contain one statement, but this one has \(classification.statementCount); send them one by one"
-            return .refuse(Refusal(code: .multipleStatements, message: message))
-        }
-        let verdict = decide(classification, role: role, options: options, master: master())
-        if case .refuse = verdict { return verdict }
-        if classification.sessionFacts.contains(.changesSystemTable)
-            || options.isInSystemDatabase && classification.sessionFacts.contains(.mayChangeSystemTable)
-        {
-            return .refuse(systemTableRefusal)
-        }
-        return refusal(of: classification, session(), options.serverDefaults).map { .refuse($0) } ?? verdict
+    case .failure(let unsorted): .refuse(refusal(of: unsorted))
+    case .success(let classification): decide(classification, role: role, options: options, session: session(), master: master())
     }
 }
 
-private func decide(_ classification: Classification, role: Role, options: GateOptions, master: @autoclosure () -> String) -> GateDecision {
+package func decide(
+    _ classification: Classification, role: Role, options: GateOptions, session: @autoclosure () -> SessionOverrides,
+    master: @autoclosure () -> String
+) -> GateDecision {
+    if classification.statementCount > 1, !options.allowsMultipleStatements {
+        let message = "a request may contain one statement, but this one has \(classification.statementCount); send them one by one"
+        return .refuse(Refusal(code: .multipleStatements, message: message))
+    }
+    let verdict = applyRules(to: classification, role: role, options: options, master: master())
+    if case .refuse = verdict { return verdict }
+    if classification.sessionFacts.contains(.changesSystemTable)
+        || options.isInSystemDatabase && classification.sessionFacts.contains(.mayChangeSystemTable)
+    {
+        return .refuse(systemTableRefusal)
+    }
+    return refusal(of: classification, session(), options.serverDefaults).map { .refuse($0) } ?? verdict
+}
+
+private func applyRules(to classification: Classification, role: Role, options: GateOptions, master: @autoclosure () -> String) -> GateDecision {
     if classification.killTargetRange != nil { return .run }
     var strictest = RuleTable.Action.run
     var refused: StatementClass?

@@ -24,7 +24,7 @@ import Testing
             let bytes = Array(sql.utf8)
             machine.statementReceived(ReplayMachine.Request(bytes, .text, number: 7), hasID: false)
             let kind = (try? bytes.withUnsafeBytes { classify($0, mode: .standard, prepared: PreparedStatements()) }.get()) ?? Classification()
-            machine.classified(kind, session.machine.state, mode: .standard, session.node)
+            machine.classified(Statement(bytes, kind), session.machine.state, mode: .standard, session.node)
             machine.executionBegan(session.node)
         }
 

@@ -1,0 +1,226 @@
+import Authentication
+import ClusterModel
+import EventLoop
+import LocalDatabase
+import MariaDBConnector
+import MySQLProtocol
+import NodeCore
+import NodeLogging
+import SessionMachine
+import StatementGate
+
+/// Runs plain statements by a `StandingDecision`, on the connection that the session holds.
+///
+/// It concludes only a success that changes nothing but the transaction. For any other reply, and for any event that needs to know about
+/// the running statement, `handOver` builds the state that the general path would have by then. The object then only relays the reply.
+final class DirectExecution: ResultSink {
+    private struct Run {
+        let statement: Statement
+        let number: UInt64
+        let options: RunOptions
+        let connection: MariaDBConnection
+        let probe: InsertIDProbe?
+        let variablesBefore: [String: String]
+        let sqlModeBefore: String?
+        let changeCountBefore: UInt
+    }
+
+    private struct GeneralPath {
+        let statement: LocalStatement
+        let lease: ConnectionLease
+        let stream: ReplyStream
+    }
+
+    let acceptsPieces: Bool = true
+    private let scope: SessionScope
+    private let replies: MeasuredReplies
+    private let connections: SessionConnection
+    private let driver: StatementDriver
+    private var run: Run?
+    private var generalPath: GeneralPath?
+    private var isInResultSet: Bool = false
+    /// The ID whose INSERT precedes the running COMMIT, until that INSERT is answered.
+    private var pendingCommitID: TransactionID?
+    /// One timer serves many statements, because a statement rarely lives to see it.
+    private var commitCheckTimer: TimerID?
+
+    /// The driver must call `close`, which breaks the reference cycle.
+    init(_ scope: SessionScope, _ driver: StatementDriver) {
+        self.scope = scope
+        self.driver = driver
+        replies = scope.replies
+        connections = driver.localExecutor.connection
+    }
+
+    private var environment: SessionEnvironment { scope.environment }
+
+    // MARK: Beginning
+
+    /// Sends the statement. Returns false, and has then changed nothing, if the statement needs the general path.
+    func begin(_ statement: Statement, _ route: StandingDecision.Route, number: UInt64, _ options: RunOptions) -> Bool {
+        guard let connection = driver.localExecutor.readyConnection, mayBegin(statement, route, options) else { return false }
+        let commitSQL: [UInt8]? = options.commitID.flatMap { assignCommitID($0, to: statement, on: connection) }
+        guard options.commitID == nil || commitSQL != nil else { return false }
+        driver.executionWillBegin(statement)
+        connections.useHeldConnection()
+        recordBeginning(statement, on: connection)
+        let probe: InsertIDProbe? = connections.makeInsertIDProbe(for: statement)
+        run = Run(
+            statement: statement, number: number, options: options, connection: connection, probe: probe,
+            variablesBefore: connection.session.variables, sqlModeBefore: connection.session.sqlMode,
+            changeCountBefore: connection.session.changeCount)
+        isInResultSet = false
+        pendingCommitID = options.commitID
+        if commitCheckTimer == nil, statement.classification.mayCommit { scheduleCommitCheck() }
+        connections.restoreInsertID(on: connection)
+        if let commitSQL { connection.execute(commitSQL, self) } else { connection.execute(statement.sql, as: statement.form, self) }
+        probe?.send(on: connection)
+        return true
+    }
+
+    /// Checks the conditions that change too often for a standing decision.
+    private func mayBegin(_ statement: Statement, _ route: StandingDecision.Route, _ options: RunOptions) -> Bool {
+        let shared: SharedClientState = environment.sharedState
+        if case .localRead(let lastWrite) = route { return max(lastWrite, shared.sessions.acknowledgedPosition) <= shared.appliedPosition.value }
+        guard options.pinnedValues == nil, !options.isRepetition, options.outcomeID == nil, !shared.writeGate.isThrottling,
+            !scope.mustQueryReadPosition,
+            !options.followsSlaveRead || shared.appliedPosition.releasedPosition <= shared.appliedPosition.value
+        else { return false }
+        guard statement.classification.isWrite else { return true }
+        if shared.insertDelay.isActive(nowMs: EventLoop.nowMs(), inTransaction: false) { return false }
+        return !CallersCountCheck.mayMissCounts(options, scope) || environment.hasNoCountReaders()
+    }
+
+    /// Returns one request that stores the ID and commits. The server does not run the COMMIT if the INSERT fails.
+    private func assignCommitID(_ id: TransactionID, to statement: Statement, on connection: MariaDBConnection) -> [UInt8]? {
+        guard statement.classification.transactionVerb == .commit(chain: false), connection.inTransaction, connection.allowsMultiStatements,
+            let clock = environment.outcomes.uptimeClock, environment.outcomes.assignID(id, on: connection, obeysFence: true)
+        else { return nil }
+        return Array(OutcomeTable.insertSQL(id, nowMs: clock.uptimeMs(nowMs: EventLoop.nowMs())).utf8) + [UInt8(ascii: ";")] + statement.sql
+    }
+
+    private func recordBeginning(_ statement: Statement, on connection: MariaDBConnection) {
+        let role: Role = environment.role
+        let pinsTime: Bool = role == .master && environment.conditions.replaysTransactions && (connection.inTransaction || !connection.autocommit)
+        let values: PinnedValues = pinsTime ? PinnedValues(unixTimeMicroseconds: WallClock.unixTimeMicroseconds()) : PinnedValues()
+        if role == .slave { environment.sharedState.hasRecentReaders.set(true) }
+        inPlace(&scope.state) { [applied = environment.appliedPosition] state in
+            state.localExecutionBegan(statement.classification, role: role, applied: applied.value)
+            state.valuesPinned(values)
+            _ = state.local.takeSavedRowCount()
+        }
+    }
+
+    private func scheduleCommitCheck() {
+        commitCheckTimer = environment.loop.after(milliseconds: ConnectionLease.commitCheckIntervalMs(environment)) { [self] in
+            commitCheckTimer = nil
+            if run?.statement.classification.mayCommit == true { handOver() }
+        }
+    }
+
+    // MARK: Leaving
+
+    /// Gives the running statement, if there is one, to the general path.
+    func handOver() {
+        guard let run = run.take() else { return }
+        driver.directExecutionWasHandedOver()
+        environment.loop.cancel(commitCheckTimer.take())
+        let beganNs: UInt64 = replies.currentStatement?.beganNs ?? EventLoop.nowNanoseconds()
+        let beganMs: Int = Int(beganNs / 1_000_000)
+        scope.machine.takeOver(run.statement, number: run.number, run.options, receivedAtMs: beganMs, environment.conditions)
+        var statement: LocalStatement = LocalStatement(run.statement, replies: replies, done: driver.executionEnded)
+        statement.options = run.options
+        // A second attempt would commit without the ID.
+        statement.mayBeRerouted = run.options.commitID == nil
+        let lease: ConnectionLease = connections.beginLease(on: run.connection)
+        lease.mayCommit = run.statement.classification.mayCommit
+        lease.variablesBefore = run.variablesBefore
+        lease.sqlModeBefore = run.sqlModeBefore
+        let stream: ReplyStream = driver.localExecutor.runner.awaitReply(to: statement, lease, run.probe, elapsedMs: EventLoop.nowMs() - beganMs)
+        stream.takeOver(beganNs: beganNs, isInResultSet: isInResultSet)
+        generalPath = GeneralPath(statement: statement, lease: lease, stream: stream)
+    }
+
+    func close() {
+        handOver()
+        environment.loop.cancel(commitCheckTimer.take())
+    }
+
+    private var streamAfterHandOver: ReplyStream? {
+        handOver()
+        return generalPath?.stream
+    }
+
+    // MARK: The reply
+
+    var isFull: Bool { generalPath?.stream.isFull ?? (replies.isFull && streamAfterHandOver != nil) }
+
+    func columns(_ columns: [ColumnDefinition]) {
+        if let generalPath { return generalPath.stream.columns(columns) }
+        isInResultSet = true
+        replies.columns(columns)
+    }
+
+    func row(_ row: borrowing ResultRow) { if let generalPath { generalPath.stream.row(row) } else { replies.row(row) } }
+    func rows(_ rows: RowPackets) { if let generalPath { generalPath.stream.rows(rows) } else { replies.rows(rows) } }
+    func piece(_ piece: PayloadChunk) { streamAfterHandOver?.piece(piece) }
+    func wantsFile(_ name: [UInt8]) { streamAfterHandOver?.wantsFile(name) }
+    func progress(_ report: [UInt8]) { streamAfterHandOver?.progress(report) }
+
+    func failed(_ error: DatabaseError) {
+        handOver()
+        guard let path = generalPath else { return }
+        guard let id = pendingCommitID.take(), !error.lostConnection else { return path.stream.failed(error) }
+        TransactionIDRecorder(scope: scope, connections: connections, lease: path.lease).refuseCommit(path.statement, lacking: id) {
+            path.stream.failed(error)
+        }
+    }
+
+    func ended(_ end: ResultEnd) {
+        if pendingCommitID.take() != nil { return }
+        guard let probe = run?.probe, !end.hasMoreResults else { return finish(end) }
+        probe.whenAnswered { [self] in finish(end) }
+    }
+
+    private func finish(_ end: ResultEnd) {
+        guard let run, canConclude(run, end) else { return streamAfterHandOver?.ended(end) ?? () }
+        self.run = nil
+        recordSuccess(of: run.statement, on: run.connection, gtid: end.position?.gtid)
+        var end: ResultEnd = end
+        // As in `ReplyStream`, a read gives the last position that it may have seen, and an uncommitted write gives none.
+        if end.position == nil, scope.state.isForwarded, !(run.statement.classification.isWrite && run.connection.inTransaction) {
+            end.position = environment.appliedPosition.releasedPosition
+        }
+        connections.pinOrRelease(run.connection, retainingDiagnostics: connections.mayRetainConnection)
+        replies.ended(end)
+        driver.directExecutionSucceeded()
+    }
+
+    /// Whether the reply is a success that leaves nothing to ask or to wait for. The general path may repeat whatever this records.
+    private func canConclude(_ run: Run, _ end: ResultEnd) -> Bool {
+        let connection: MariaDBConnection = run.connection
+        guard !end.hasMoreResults, end.warningCount == 0, !end.hasSessionChanged, connection.isOpen,
+            connection.session.changeCount == run.changeCountBefore, run.probe?.gtid == nil
+        else { return false }
+        if run.statement.classification.rowChange == .insert { connections.expectsInsertID = end.insertID != 0 }
+        if let probe = run.probe {
+            guard probe.record(affectedRows: end.affectedRows, in: scope, connection) else { return false }
+        } else if StateReader.mayHaveChangedInsertID(run.statement, reported: end.insertID, from: scope.localState.lastInsertID) {
+            return false
+        }
+        guard let position = end.position, let gtid = position.gtid else { return !scope.mustQueryReadPosition }
+        environment.recordCommit(gtid)
+        return position <= environment.appliedPosition.value
+    }
+
+    private func recordSuccess(of statement: Statement, on connection: MariaDBConnection, gtid: GTID?) {
+        if connection.transaction != nil { environment.outcomes.transactionEnded(on: connection, gtid) }
+        if !statement.classification.isPlainRead { connection.residue.insertIDMayHaveChanged() }
+        inPlace(&scope.state) { [isInResultSet] state in
+            if let gtid { state.local.committed(gtid) }
+            if statement.classification.mayAdvanceSequence { state.local.sequenceValues.recordPossibleDraw(at: connection.sequencePlace) }
+            state.local.recordExecution(statement.classification)
+            state.recordDiagnostics(of: statement, hasResultSet: isInResultSet)
+        }
+    }
+}
