@@ -133,7 +133,7 @@ let product: [Target] = [
         "Sources/Sessions/TextFrontEnd",
         [
             "Authentication", "ClusterModel", "EventLoop", "MariaDBConnector", "MySQLProtocol", "NodeConfig", "NodeCore", "NodeLogging",
-            "SessionMachine", "SessionRuntime", "SystemIO", "TLS", "TextProtocol",
+            "PeerProtocol", "SessionMachine", "SessionRuntime", "SystemIO", "TLS", "TextProtocol",
         ]),
     module(
         "Sources/Sessions/SessionRuntime",
@@ -223,7 +223,9 @@ let product: [Target] = [
     pure("Sources/Protocols/BinlogFormat", ["ClusterModel"]),
     pure("Sources/Protocols/HTTPProtocol", []),
     pure("Sources/Protocols/MySQLProtocol", ["ClusterModel"]),
-    pure("Sources/Protocols/PeerProtocol", ["ClusterModel", "Consensus", "TableChecksums", "Telemetry"]),
+    pure(
+        "Sources/Protocols/PeerProtocol",
+        ["ClusterModel", "Consensus", "MySQLProtocol", "SessionMachine", "StatementGate", "TableChecksums", "Telemetry"]),
     pure("Sources/Protocols/TextProtocol", ["AdminAPI", "ClusterModel"]),
 
     pure("Sources/Model/ClusterModel", [], settings: simulated),

@@ -63,6 +63,8 @@ package struct PacketReader: Sendable {
     private var multiPacketPayload: [UInt8] = []
     private var isReassembling = false
     private var chunkedPayload: PartialPayload?
+    /// The bytes that remain of the current packet of a discarded payload, and whether that packet is its last.
+    private var discarded: (left: Int, isLastPacket: Bool)?
 
     private struct PartialPayload {
         /// The length of the current packet, and the number of its bytes not yet delivered.
@@ -79,7 +81,7 @@ package struct PacketReader: Sendable {
     package var allocatedBytes: Int { buffer.capacity + multiPacketPayload.capacity }
 
     /// Whether the next byte from the connection begins a payload.
-    package var isEmpty: Bool { readOffset == buffer.count && !isReassembling && chunkedPayload == nil }
+    package var isEmpty: Bool { readOffset == buffer.count && !isReassembling && chunkedPayload == nil && discarded == nil }
 
     /// Removes and returns the bytes that were received but not yet delivered.
     package mutating func drainRemainingBytes() -> [UInt8] {
@@ -94,6 +96,34 @@ package struct PacketReader: Sendable {
     package mutating func append(_ bytes: UnsafeRawBufferPointer) {
         discardConsumedBytes()
         buffer.append(bytes: bytes)
+        if discarded != nil { skipDiscardedBytes() }
+    }
+
+    /// The first byte of the next payload, if it has arrived.
+    package var nextFirstByte: UInt8? {
+        if isReassembling { return multiPacketPayload.first }
+        return discarded == nil && buffer.count - readOffset > Packet.headerBytes ? buffer[readOffset + Packet.headerBytes] : nil
+    }
+
+    /// Drops the next payload, including the part that has yet to arrive. Call this only if `nextFirstByte` is not nil.
+    package mutating func discardNextPayload() {
+        multiPacketPayload = []
+        isReassembling = false
+        discarded = (0, false)
+        skipDiscardedBytes()
+        buffer = drainRemainingBytes()
+    }
+
+    private mutating func skipDiscardedBytes() {
+        while let (left, isLastPacket) = discarded {
+            let skipped: Int = min(left, buffer.count - readOffset)
+            readOffset += skipped
+            discarded = left == skipped && isLastPacket ? nil : (left - skipped, isLastPacket)
+            guard discarded?.left == 0, buffer.count - readOffset >= Packet.headerBytes else { return }
+            let length: Int = buffer.withUnsafeBytes { [readOffset] in Packet.length(in: $0, at: readOffset) }
+            readOffset += Packet.headerBytes
+            discarded = (length, length < Packet.payloadBytesMax)
+        }
     }
 
     /// Calls `body` with the next payload and the sequence number of its last packet. Returns nil if the payload is incomplete.
@@ -147,6 +177,11 @@ package struct PacketReader: Sendable {
         }
         readOffset += count
         return count > 0
+    }
+
+    /// A non-generic `next`. Returns false if the payload is incomplete.
+    package mutating func deliverNext(_ body: (UnsafeRawBufferPointer) -> Void) throws(PacketError) -> Bool {
+        try next { payload, _ in body(payload) } != nil
     }
 
     /// A non-generic `nextChunk` for the per-row path, because generic code is not specialized across modules. Returns false if no chunk is

@@ -10,6 +10,7 @@ package import MySQLProtocol
 import NodeConfig
 import NodeCore
 import NodeLogging
+package import PeerProtocol
 import SessionMachine
 package import StatementGate
 import TLS
@@ -160,18 +161,41 @@ package final class ClientSession: IterationEndWork {
     }
 
     /// Answers a slave's `.forwarded` greeting. If the session is accepted, all later replies use the forwarding protocol.
-    package func acceptForwarding(from slave: NodeID, version: Int, over channel: Channel) -> Bool {
-        if let error = ForwardingGreeting.refusal(of: slave, version: version, environment.node) {
+    ///
+    /// - Returns: the version, if it was accepted. With `ForwardingVersion.frames`, the channel has another handler from now on.
+    package func acceptForwarding(from slave: NodeID, version offered: Int, over channel: Channel) -> ForwardingVersion? {
+        let version: ForwardingVersion
+        do throws(ReplyError) { version = try ForwardingGreeting.admit(slave, version: offered, environment.node) } catch {
             answer(error)
-            return false
+            return nil
         }
-        answer(ForwardingGreeting.acceptanceReply(environment.node))
-        let replies = ForwardedReplies(channel)
+        answer(ForwardingGreeting.acceptanceReply(version, environment.node))
+        guard channel.isOpen else { return nil }
+        let replies = ForwardedReplies(channel, version)
         forwardingSlave = slave
         slaveReplies = replies
         scope.replies.clientSink = replies
         scope.state.becameForwarded()
-        return true
+        if version == .frames {
+            let frontEnd: ForwardedFrontEnd = ForwardedFrontEnd(channel, self, outputBytesMax: environment.settings.limits.outputBufferBytes)
+            client = frontEnd
+            channel.replaceHandler(to: frontEnd)
+        }
+        return version
+    }
+
+    /// Returns the slave's request for the queue, or performs it now if it belongs to the running statement.
+    ///
+    /// - Parameter request: nil if it was malformed.
+    package func accept(_ request: ForwardedRequest?) -> ClientRequest? {
+        if case .filePart(let part)? = request { received(file: part) }
+        if case .interruption? = request { interrupt() }
+        return ClientRequest(request)
+    }
+
+    func setNextOptions(_ options: RunOptions) {
+        statementDriver.nextOptions = options
+        scope.isReplaying = options.pinnedValues != nil
     }
 
     // MARK: MariaDB replicas that read the binlog
@@ -266,8 +290,7 @@ package final class ClientSession: IterationEndWork {
             }
             answer([])
         case .runOptions(let options):
-            statementDriver.nextOptions = options
-            scope.isReplaying = options.pinnedValues != nil
+            setNextOptions(options)
             unansweredRequestCount = 0
         case .closeCursor(let statement): statementDriver.closeCursor(statement)
         case .commitID(let id): statementDriver.storeCommitID(id)
@@ -280,8 +303,10 @@ package final class ClientSession: IterationEndWork {
         case .logInAgain:
             logOut(mayReturn: true)
             client?.beginChangeOfUser()
-        case .filePart, .interruption: answer(ReplyError(.badRequest, "this request belongs to a running statement, and none is running"))
-        case .malformed(let error): answer(error)
+        case .malformed(let error):
+            // The error stands for a statement, whose options must not reach the next one.
+            setNextOptions(RunOptions())
+            answer(error)
         case .fatal(let error):
             answer(error)
             client?.closeWhenSent()
@@ -370,7 +395,7 @@ package final class ClientSession: IterationEndWork {
         let carrier = variableCarrier ?? UserVariableCarrier(scope, statementDriver)
         variableCarrier = carrier
         let isInGrace = EventLoop.nowMs() - (environment.switchoverBeganAtMs ?? 0) < graceMs
-        return carrier.carry(waitsForStatement: isInGrace) { [weak self] in if let self { slaveReplies?.sendCarriedVariables(makeReport()) } }
+        return carrier.carry(waitsForStatement: isInGrace) { [weak self] in if let self { slaveReplies?.send(.carriedVariables(makeReport())) } }
     }
 
     /// The session in the process list. Nil for one that has not logged in, and for the master's idle half of a slave's session.
@@ -425,7 +450,7 @@ extension ClientSession: StatementPipeline {
 
     func requestAnswered() {
         scope.replies.statementEnded(scope, isAnswered: true)
-        slaveReplies?.send(makeReport())
+        slaveReplies?.send(.sessionState(makeReport()))
         if scope.isReplaying {
             scope.isReplaying = false
             statementDriver.nextOptions = RunOptions()

@@ -3,6 +3,7 @@ import ClusterModel
 import EventLoop
 import MariaDBConnector
 import NodeCore
+import PeerProtocol
 import SessionMachine
 import StatementGate
 

@@ -2,6 +2,7 @@ import Authentication
 import ClusterModel
 import EventLoop
 import NodeConfig
+import PeerProtocol
 import SessionRuntime
 import TLS
 import TextProtocol
@@ -16,7 +17,7 @@ final class TextFrontEnd: ChannelHandler, FrontEnd {
     private let channel: Channel
     private let replies: TextReplies
     private var reader = RequestReader(lineBytesMax: 0)
-    /// Whether the peer is a slave that forwards its client's requests.
+    /// Whether the peer is a slave that forwards its client's requests in `ForwardingVersion.text`.
     private var isForwarded = false
     private var hasReceivedRequest = false
     private(set) lazy var session = acceptor.service.newSession(self, replies)
@@ -57,12 +58,7 @@ final class TextFrontEnd: ChannelHandler, FrontEnd {
         case .command(.link(let version)): handOverNodeConnection { $0.acceptReplicationLink($1, version: version, rest: $2) }
         case .command(.peer(let version)): handOverNodeConnection { $0.acceptPeerConnection($1, version: version, rest: $2) }
         case .sql(let bytes)? where isForwarded:
-            switch ClientRequest(packed: bytes) {
-            case .filePart(let part)?: session.received(file: part)
-            case .interruption?: session.interrupt()
-            case let request: return request ?? .sql(bytes)
-            }
-            return nextRequest(bytesMax: bytesMax)
+            return session.accept(ForwardedRequest(releasedBody: bytes)) ?? nextRequest(bytesMax: bytesMax)
         case let request?: return ClientRequest(request)
         case nil: break
         }
@@ -108,7 +104,7 @@ final class TextFrontEnd: ChannelHandler, FrontEnd {
             replies.writer.format = format
             session.answer(.format(format))
         case .forwarded(let slave, let version):
-            isForwarded = session.acceptForwarding(from: slave, version: version, over: channel) || isForwarded
+            isForwarded = session.acceptForwarding(from: slave, version: version, over: channel) == .text || isForwarded
         default: session.answer(ReplyError(.badRequest, "this command is not available here"))
         }
     }

@@ -156,7 +156,11 @@ private func peers(_ input: UnsafeRawBufferPointer) {
     _ = NodeReport(rows: [fields, fields, fields, fields])
 }
 
-private func forwarded(_ input: UnsafeRawBufferPointer) { _ = ClientRequest(packed: [0] + input) }
+private func forwarded(_ input: UnsafeRawBufferPointer) {
+    _ = ForwardedRequest(input)
+    for version in [ForwardingVersion.text, .frames] { _ = ForwardedReply(input, version) }
+    for format in [RowPackets.Format.binary, .text(columnCount: 2)] { RowPackets(leading: input, format)?.forEach { _ in } }
+}
 
 private func tls(_ input: UnsafeRawBufferPointer) {
     guard let transport = try? tlsOfServer?.transport() else { return }

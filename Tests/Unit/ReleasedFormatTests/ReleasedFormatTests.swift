@@ -102,16 +102,18 @@ import Testing
     }
 
     @Test func `every forwarded request is understood and written the same way`() throws {
-        #expect(ForwardingGreeting.version == 5)
+        #expect(ForwardingVersion.text.rawValue == 5)
         for (name, packed) in try bytes("forwarded-requests.txt") {
-            #expect(ClientRequest(packed: packed)?.packedBody == packed, "\(name)")
+            #expect(ForwardedRequest(releasedBody: packed)?.releasedBody == packed, "\(name)")
         }
     }
 
     @Test func `the session report of a461fd2 is read and written as it was released`() throws {
         let part = try #require(try bytes("forwarded-replies.txt", of: ["a461fd2"])["sessionState"])
-        guard case .sessionState(let report)? = part.withUnsafeBytes({ ForwardedReply($0) }) else { throw CancellationError() }
-        #expect(report.forwardingBytes == Array(part.dropFirst()))
+        guard case .sessionState(let report)? = part.withUnsafeBytes({ ForwardedReply($0, .text) }) else { throw CancellationError() }
+        var (written, sequence) = ([UInt8](), UInt8(0))
+        ForwardedReply.sessionState(report).encode(.text, sequence: &sequence, into: &written)
+        #expect(Array(written.dropFirst(4)) == part)
     }
 
     @Test func `every configuration key exists`() throws {

@@ -3,7 +3,8 @@ package enum ForwardingLevel: UInt8, Comparable, Sendable {
     case statements
     /// Release 0.2.0 has the session's identity and `RunOptions`.
     case runOptions
-    /// From release 0.3.0 on, a master checks whether an insert ID may be pinned, and a slave accepts user variables before a switchover.
+    /// From release 0.3.0 on, a master checks whether an insert ID may be pinned and accepts an ID with its COMMIT, and a slave accepts user
+    /// variables before a switchover.
     case checkedReplay
 
     package static let current: ForwardingLevel = .checkedReplay

@@ -65,11 +65,17 @@ package struct ForwardingMachine {
         /// The master could not store the write's ID, and has not run the write.
         var isOutcomeIDRefused: Bool { options.outcomeID != nil && !options.isRepetition && error?.code == .node(.idGone) }
 
+        /// The master could not store the ID with the COMMIT, and has not run the COMMIT.
+        var isCommitIDRefused: Bool { options.commitID != nil && error?.code == .node(.idGone) }
+
         /// The master lost its database during a commit whose outcome can be looked up.
         var isCommitInDoubt: Bool { (commitID ?? options.outcomeID) != nil && !options.isRepetition && error?.code == .node(.connectionLost) }
 
         /// Whether the reply is an error that the client must not see. After `notMaster` the statement is sent to the next master.
-        var hidesError: Bool { !hasRelayedReply && (error?.code == .node(.notMaster) || isOutcomeIDRefused || isCommitInDoubt) }
+        var hidesError: Bool {
+            guard !hasRelayedReply, case .error(let error)? = replyEnd else { return false }
+            return error.code == .node(.notMaster) || isOutcomeIDRefused || isCommitIDRefused || isCommitInDoubt
+        }
     }
 
     package private(set) var session = ForwardedState()
@@ -102,11 +108,18 @@ package struct ForwardingMachine {
             session.isLossUnreported = false
             return [.finish(.stateLost)]
         }
-        let replay =
-            replayProgress.openingSteps(hasAccount: client.hasAccount) + replayProgress.missingSteps(to: client, session, execution.consistency)
-        let steps = replay + execution.precedingSteps + [.statement(execution.statement)]
-        return beginExchange(
-            Exchange(steps: steps, isStatement: true, isIdempotent: execution.isIdempotent, commitID: execution.commitID, options: execution.options))
+        var exchange: Exchange = Exchange(
+            steps: replayProgress.openingSteps(hasAccount: client.hasAccount), isStatement: true, isIdempotent: execution.isIdempotent,
+            commitID: execution.commitID, options: execution.options)
+        replayProgress.appendMissingSteps(to: &exchange.steps, client, session, execution.consistency)
+        if case .commitID(let id)? = execution.precedingSteps.first, masterLevel >= .checkedReplay, !execution.options.isRepetition {
+            exchange.commitID = id
+            exchange.options.commitID = id
+        } else if !execution.precedingSteps.isEmpty {
+            exchange.steps += execution.precedingSteps
+        }
+        exchange.steps.append(.statement(execution.statement))
+        return beginExchange(exchange)
     }
 
     package mutating func sendStatelessRequest(_ step: ForwardingStep, hasAccount: Bool) -> [Action] {
@@ -137,7 +150,7 @@ package struct ForwardingMachine {
         currentExchange?.replyEnd = nil
         currentExchange?.hasRelayedReply = false
         let actions: [Action] = step.isReplyRelayed && currentExchange?.isInterrupted == true ? [.send(step), .sendInterrupt] : [.send(step)]
-        guard var options = currentExchange?.options, options != RunOptions() else { return actions }
+        guard currentExchange?.options.isEmpty == false, var options = currentExchange?.options else { return actions }
         guard case .statement = step else {
             // The master delays other sessions' inserts during every step of a replay.
             let isAnnounced = options.pinnedValues != nil && acceptsOptions
@@ -210,6 +223,12 @@ package struct ForwardingMachine {
             currentExchange?.options.outcomeID = nil
             return sendNextStep()
         }
+        if current.hidesError, current.isCommitIDRefused, let id = current.commitID {
+            currentExchange?.commitID = nil
+            currentExchange?.options.commitID = nil
+            currentExchange?.steps.insert(.commitID(id), at: 0)
+            return sendNextStep()
+        }
         let pins = report.pins
         // An error from the master's node may mean that the session's database connection there was lost, although this connection is intact.
         if case .node? = current.error?.code { unrecordedLostPins.formUnion(session.masterOnlyPins.subtracting(pins)) }
@@ -224,13 +243,13 @@ package struct ForwardingMachine {
             session.preparedStatements = PreparedStatements()
             session.hasMasterOnlySettings = false
         }
-        currentExchange?.steps.removeFirst()
-        if case .commitID(let id) = step { return commitIDStored(id, error: current.error) }
         if step.isReplyRelayed {
             guard current.hasRelayedReply else { return abandonConnection(reason: "the node there is no longer master") }
             if case .result(let result) = end, let position = result.position { session.lastWritePosition = max(session.lastWritePosition, position) }
             return finishExchange(Self.outcome(end))
         }
+        currentExchange?.steps.removeFirst()
+        if case .commitID(let id) = step { return commitIDStored(id, error: current.error) }
         if let error = current.error { return precedingStepRejected(step, error) }
         if case .outcome = step { return finishExchange(Self.outcome(end)) }
         if case .beginSnapshot(let position) = step, case .result(let result) = end, result.position != position {

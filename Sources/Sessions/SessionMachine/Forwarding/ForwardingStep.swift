@@ -57,16 +57,19 @@ struct ReplayProgress {
 
     func openingSteps(hasAccount: Bool) -> [ForwardingStep] { isGreeted ? [] : hasAccount ? [.greeting, .login] : [.greeting] }
 
-    /// Returns the steps that the connection still needs, apart from the greeting and the login.
-    func missingSteps(to client: ForwardingMachine.ClientSettings, _ session: ForwardedState, _ consistency: ReadConsistency) -> [ForwardingStep] {
-        var steps: [ForwardingStep] = []
+    /// Appends the steps that the connection still needs, apart from the greeting and the login.
+    func appendMissingSteps(
+        to steps: inout [ForwardingStep], _ client: ForwardingMachine.ClientSettings, _ session: borrowing ForwardedState,
+        _ consistency: ReadConsistency
+    ) {
         if client.options != options || client.isDriver != isDriver { steps.append(.options(client.options, isDriver: client.isDriver)) }
         if let wanted = client.database, wanted != database { steps.append(.database(wanted)) }
-        steps += session.settings.statements(after: settingsVersion).map { .setting($0.sql, version: $0.version) }
+        if session.settings.version > settingsVersion {
+            steps += session.settings.statements(after: settingsVersion).map { .setting($0.sql, version: $0.version) }
+        }
         if session.isAutocommitOff, !isAutocommitOff { steps.append(.autocommitOff) }
         // Only `linearizable` needs to be sent, because a master always satisfies the other consistency levels.
         if (consistency == .linearizable) != isLinearizable { steps.append(.consistency(consistency)) }
-        return steps
     }
 
     /// Called when the master has lost the session's database connection. Only the login and the options remain there.

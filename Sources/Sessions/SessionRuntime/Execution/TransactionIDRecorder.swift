@@ -1,6 +1,7 @@
 import ClusterModel
 import EventLoop
 import MariaDBConnector
+import PeerProtocol
 import SessionMachine
 import StatementGate
 
@@ -176,7 +177,7 @@ struct TransactionIDRecorder {
             var result = result
             result.status?.remove(.inTransaction)
             result.announce(lastInsertID: id)
-            (scope.replies.clientSink as? ForwardedReplies)?.announce(result)
+            (scope.replies.clientSink as? ForwardedReplies)?.send(.announcedResult(result))
         }
         let known = scope.localState.lastInsertID
         guard !stream.hasProbedInsertID, StateReader.mayHaveChangedInsertID(statement.statement, reported: stream.insertID, from: known) else {

@@ -1,6 +1,8 @@
 import Authentication
+import ClusterModel
 import EventLoop
 import MySQLProtocol
+import PeerProtocol
 import SystemIO
 import TLS
 
@@ -22,6 +24,7 @@ final class ForwardedConnection: ChannelHandler, FileReceiver {
     private var owner: (any ForwardedConnectionOwner)?
     private var packetReader = PacketReader(payloadBytesMax: ForwardedReply.partBytesMax)
     private var partialGreetingLine: [UInt8]? = []
+    private(set) var version: ForwardingVersion = .frames
     var onSendBufferDrained: (() -> Void)?
 
     /// Takes ownership of the descriptor.
@@ -34,8 +37,14 @@ final class ForwardedConnection: ChannelHandler, FileReceiver {
         encryption.startTLS(channel, to: address)
     }
 
-    func write(_ request: [UInt8]) { channel.write(request) }
-    func send(file bytes: [UInt8]) { write(ClientRequest.filePart(bytes).forwardingBytes) }
+    func greet(as slave: NodeID, _ version: ForwardingVersion) {
+        self.version = version
+        partialGreetingLine = []
+        channel.write(ForwardingGreeting.line(from: slave, version))
+    }
+
+    func send(_ request: ForwardedRequest) { channel.write { request.encode(version, into: &$0) } }
+    func send(file bytes: [UInt8]) { send(.filePart(bytes)) }
     var isSendBufferFull: Bool { channel.isOutputFull }
     func pauseReading() { channel.pauseReading() }
     func resumeReading() { channel.resumeReading() }
@@ -49,8 +58,9 @@ final class ForwardedConnection: ChannelHandler, FileReceiver {
     func received(_ bytes: UnsafeRawBufferPointer) {
         packetReader.append(consumeGreeting(bytes))
         do throws(PacketError) {
-            while channel.isOpen, let part = try packetReader.next({ payload, _ in deliverReplyPart(payload) }) {
-                if !part { return reportMalformedReply() }
+            var isWellFormed: Bool = true
+            while channel.isOpen, !packetReader.isEmpty, try packetReader.deliverNext({ isWellFormed = deliverReplyPart($0) }) {
+                if !isWellFormed { return reportMalformedReply() }
             }
         } catch {
             reportMalformedReply()
@@ -58,7 +68,7 @@ final class ForwardedConnection: ChannelHandler, FileReceiver {
     }
 
     private func deliverReplyPart(_ payload: UnsafeRawBufferPointer) -> Bool {
-        guard let part = ForwardedReply(payload) else { return false }
+        guard let part = ForwardedReply(payload, version) else { return false }
         owner?.received(part)
         return true
     }

@@ -6,6 +6,7 @@ import MySQLProtocol
 import NodeConfig
 import NodeCore
 import NodeLogging
+import PeerProtocol
 import SessionMachine
 import TLS
 
@@ -38,7 +39,8 @@ final class ForwardingExecutor: StatementExecutor, ForwardedConnectionOwner {
         self.onOutcome = done
         hasTextRows = execution.statement.form.isText
         mayCommit = execution.statement.classification.mayCommit
-        let client = ForwardingMachine.ClientSettings(scope.state, hasAccount: scope.identity.account != nil)
+        let hasAccount: Bool = scope.identity.account != nil
+        let client = inPlace(&scope.state) { ForwardingMachine.ClientSettings($0, hasAccount: hasAccount) }
         perform(scope.state.forwarding.execute(execution, for: client))
     }
 
@@ -81,9 +83,9 @@ final class ForwardingExecutor: StatementExecutor, ForwardedConnectionOwner {
         for action in actions {
             switch action {
             case .connect: connect()
-            case .send(let step): connection?.write(encode(step))
-            case .sendOptions(let options): connection?.write(ClientRequest.runOptions(options).forwardingBytes)
-            case .sendInterrupt: connection?.write(ClientRequest.interruption.forwardingBytes)
+            case .send(let step): if let connection { send(step, on: connection) }
+            case .sendOptions(let options): connection?.send(.runOptions(options))
+            case .sendInterrupt: connection?.send(.interruption)
             case .disconnect: disconnect()
             case .finish(let outcome): onOutcome.take()?(outcome)
             }
@@ -117,39 +119,41 @@ final class ForwardingExecutor: StatementExecutor, ForwardedConnectionOwner {
         pendingColumns = []
     }
 
-    private func encode(_ step: ForwardingStep) -> [UInt8] {
-        func line(_ command: String) -> [UInt8] { Array("\(command)\n".utf8) }
+    private func send(_ step: ForwardingStep, on connection: ForwardedConnection) {
+        func run(_ sql: [UInt8]) { connection.send(.statement(sql, .text)) }
         switch step {
-        case .greeting: return line(".forwarded \(environment.node.id) \(ForwardingGreeting.version)")
+        case .statement(let statement): connection.send(.statement(statement.sql, statement.form))
+        case .greeting: connection.greet(as: environment.node.id, .frames)
         case .login:
             let secret = environment.sharedState.encryption.secret(to: environment.node.masterAddress?.description ?? "")
-            return scope.identity.account.map { ClientRequest.logIn(ForwardedLogin($0, by: secret)).forwardingBytes } ?? []
-        case .options(let options, let isDriver): return ClientRequest.begin(options, isDriver: isDriver).forwardingBytes
-        case .database(let name): return ClientRequest.sql(SQLText.useStatement(name)).forwardingBytes
+            if let account = scope.identity.account { connection.send(.login(ForwardedLogin(account, by: secret).encodedBytes)) }
+        case .options(let options, let isDriver): connection.send(.loginOptions(options, isDriver: isDriver))
+        case .database(let name): run(SQLText.useStatement(name))
         case .identity:
             let identity = ForwardedIdentity(
-                id: scope.id, isBoundToMaster: scope.state.isBoundToMaster, lastInsertID: scope.localState.lastInsertID, level: .current,
-                mayHaveLostSequenceValues: scope.localState.sequenceValues.mayExist)
-            return ClientRequest.identity(identity).forwardingBytes
-        case .beginSnapshot: return ClientRequest.sql(Array("START TRANSACTION WITH CONSISTENT SNAPSHOT".utf8)).forwardingBytes
-        case .setting(let sql, _): return ClientRequest.sql(sql).forwardingBytes
-        case .autocommitOff: return ClientRequest.sql(Statement.autocommitOffSQL).forwardingBytes
-        case .consistency(let level): return line(".consistency \(level.rawValue)")
-        case .transactionID(let id): return line(".id \(id)")
-        case .commitID(let id): return ClientRequest.commitID(id).forwardingBytes
-        case .statement(let statement): return ClientRequest.statement(statement.sql, statement.form).forwardingBytes
-        case .closeCursor(let statement): return ClientRequest.closeCursor(statement).forwardingBytes
-        case .outcome(let id, _): return line(".outcome \(id)")
+                id: scope.id, isBoundToMaster: scope.state.isBoundToMaster, lastInsertID: scope.localState.lastInsertID,
+                level: connection.version == .frames ? .current : .runOptions, mayHaveLostSequenceValues: scope.localState.sequenceValues.mayExist)
+            connection.send(.identity(identity))
+        case .beginSnapshot: run(Array("START TRANSACTION WITH CONSISTENT SNAPSHOT".utf8))
+        case .setting(let sql, _): run(sql)
+        case .autocommitOff: run(Statement.autocommitOffSQL)
+        case .consistency(let level): connection.send(.consistency(level))
+        case .transactionID(let id): connection.send(.transactionID(id))
+        case .commitID(let id): connection.send(.commitID(id))
+        case .closeCursor(let statement): connection.send(.closeCursor(statement))
+        case .outcome(let id, _): connection.send(.outcome(id))
         }
     }
 
     // MARK: Replies
 
     func receivedGreetingReply(_ line: [UInt8]) {
+        guard let connection else { return }
+        if connection.version == .frames, ForwardingGreeting.refusesVersion(line) { return connection.greet(as: environment.node.id, .text) }
         if let problem = ForwardingGreeting.rejectionReason(in: line, from: dialedMasterAddress?.description ?? "-", environment.node.configuration) {
             return reportConnectionLoss(problem)
         }
-        let actions = scope.state.forwarding.greetingAccepted(level: ForwardingGreeting.level(line))
+        let actions = scope.state.forwarding.greetingAccepted(level: ForwardingGreeting.level(line, connection.version))
         if let actions { perform(actions) } else { protocolViolated() }
     }
 
@@ -166,7 +170,7 @@ final class ForwardingExecutor: StatementExecutor, ForwardedConnectionOwner {
         case .failed(let error): end = .error(error)
         case .ended(let result): end = result.hasMoreResults ? nil : .result(result)
         case .done(let fields): end = .fields(fields)
-        case .column, .row, .rowPiece, .prepared, .wantsFile, .progress: end = nil
+        case .column, .row, .rows, .rowPiece, .prepared, .wantsFile, .progress: end = nil
         }
         switch scope.state.forwarding.replyPartReceived(end) {
         case .discard: break
@@ -193,6 +197,12 @@ final class ForwardingExecutor: StatementExecutor, ForwardedConnectionOwner {
         case .row(let payload):
             guard !hasTextRows || RowFields.hasExactFieldCount(payload, count: columnCount) else { return false }
             replies.row(ResultRow(payload: payload))
+        case .rows(let bytes):
+            guard let rows = RowPackets(leading: bytes, hasTextRows ? .text(columnCount: columnCount) : .binary), rows.bytes.count == bytes.count
+            else {
+                return false
+            }
+            replies.rows(rows)
         case .rowPiece(let piece):
             // Work on a copy, because writing to the client may detect a disconnect, which resets `largeRow`.
             var row = largeRow

@@ -1,35 +1,38 @@
 import ClusterModel
 import Consensus
 import NodeCore
+import PeerProtocol
 import SessionMachine
 import TextProtocol
 
 /// The exchange that opens a forwarded session: `.forwarded <slave> <version>`, and one line of text in reply.
 enum ForwardingGreeting {
-    static let version = 5
+    private static let versionRefusal: String = "the nodes are of different versions, so writes can't be forwarded: upgrade them all"
 
-    /// Returns the reason why this node does not accept the session, if any.
-    static func refusal(of slave: NodeID, version: Int, _ node: NodeFacts) -> ReplyError? {
-        guard version == Self.version else {
-            return ReplyError(.badRequest, "the nodes are of different versions, so writes can't be forwarded: upgrade them all")
-        }
+    static func line(from slave: NodeID, _ version: ForwardingVersion) -> [UInt8] { Array(".forwarded \(slave) \(version.rawValue)\n".utf8) }
+
+    /// Throws the reason why this node does not accept the session, if there is one.
+    static func admit(_ slave: NodeID, version: Int, _ node: NodeFacts) throws(ReplyError) -> ForwardingVersion {
+        guard let version = ForwardingVersion(rawValue: version) else { throw ReplyError(.badRequest, versionRefusal) }
         guard node.statementRole == .master else {
-            return ReplyError(.notMaster, "this node is not the master; the master is at \(node.masterDescription)")
+            throw ReplyError(.notMaster, "this node is not the master; the master is at \(node.masterDescription)")
         }
-        guard node.removedNodeIDs.contains(slave) else { return nil }
-        return ReplyError(.removed, "node \(slave) was removed from the cluster; to join again it needs an empty data directory")
+        guard node.removedNodeIDs.contains(slave) else { return version }
+        throw ReplyError(.removed, "node \(slave) was removed from the cluster; to join again it needs an empty data directory")
     }
 
     /// The reply has a prefix of the master's data directory UUID, by which the slave checks that it has reached its own cluster.
-    static func acceptanceReply(_ node: NodeFacts) -> [ReplyField] {
-        [.text("folder", String(node.uuid.prefix(8))), .number("identity", UInt64(ForwardingLevel.current.rawValue))]
+    static func acceptanceReply(_ version: ForwardingVersion, _ node: NodeFacts) -> [ReplyField] {
+        let level: ForwardingLevel = version == .frames ? .current : .runOptions
+        return [.text("folder", String(node.uuid.prefix(8))), .number("identity", UInt64(level.rawValue))]
     }
 
+    /// Whether the master does not know the offered version. It then still reads another greeting.
+    static func refusesVersion(_ line: [UInt8]) -> Bool { line.starts(with: "ERR".utf8) && line.contains(Array(versionRefusal.utf8)) }
+
     /// Returns the level that both this node and the master understand.
-    static func level(_ line: [UInt8]) -> ForwardingLevel {
-        guard let field = line.firstRange(of: " identity=".utf8) else { return .statements }
-        let digits = line[field.upperBound...].prefix { $0 > UInt8(ascii: " ") }
-        return UInt8(String(decoding: digits, as: UTF8.self)).flatMap(ForwardingLevel.init) ?? .current
+    static func level(_ line: [UInt8], _ version: ForwardingVersion) -> ForwardingLevel {
+        version == .frames ? .current : line.contains(Array(" identity=".utf8)) ? .runOptions : .statements
     }
 
     /// Returns the reason why the slave cannot use a connection that got this reply, if any.

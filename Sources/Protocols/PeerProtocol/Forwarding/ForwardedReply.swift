@@ -1,22 +1,24 @@
-import ClusterModel
-import MySQLProtocol
-import SessionMachine
+package import ClusterModel
+package import MySQLProtocol
+package import SessionMachine
 import StatementGate
 
 /// One part of the master's reply to a forwarded statement. It keeps the database's format, so that any front end can encode it.
 ///
 /// Each part is one packet: a byte for its kind, then its payload. `sessionState` follows the last part of a reply.
-enum ForwardedReply {
+package enum ForwardedReply {
     enum Kind: UInt8 {
         case column = 1, lastColumn, row, rowPiece, ended, failed, done, sessionState, prepared, wantsFile, progress, announcedResult
-        case carriedVariables
+        case carriedVariables, rows
     }
 
     /// A part must be able to hold the largest row that is forwarded in one piece, and its header.
-    static let partBytesMax = 4 << 20
+    package static let partBytesMax = 4 << 20
 
     case column(ColumnDefinition, isLast: Bool)
     case row(UnsafeRawBufferPointer)
+    /// The bytes of `RowPackets`. `ForwardingVersion.text` does not have this part.
+    case rows(UnsafeRawBufferPointer)
     case rowPiece(PayloadChunk)
     case prepared(PreparedStatement)
     case wantsFile([UInt8])
@@ -32,7 +34,7 @@ enum ForwardedReply {
     case carriedVariables(MasterSessionReport)
 
     /// Returns nil if the packet is malformed or of an unknown kind.
-    init?(_ payload: UnsafeRawBufferPointer) {
+    package init?(_ payload: UnsafeRawBufferPointer, _ version: ForwardingVersion) {
         guard let kind = payload.first.flatMap(Kind.init) else { return nil }
         let rest = UnsafeRawBufferPointer(rebasing: payload[1...])
         var reader = PayloadReader(rest)
@@ -40,12 +42,13 @@ enum ForwardedReply {
             switch kind {
             case .column, .lastColumn: self = .column(try ColumnDefinition(payload: rest), isLast: kind == .lastColumn)
             case .row: self = .row(rest)
+            case .rows: self = .rows(rest)
             case .rowPiece: self = .rowPiece(try PayloadChunk(&reader))
             case .wantsFile: self = .wantsFile([UInt8](rest))
             case .progress: self = .progress([UInt8](rest))
             case .prepared: self = .prepared(try PreparedStatement(&reader))
-            case .ended: self = .ended(try ResultEnd(&reader))
-            case .announcedResult: self = .announcedResult(try ResultEnd(&reader))
+            case .ended: self = .ended(try ResultEnd(&reader, version))
+            case .announcedResult: self = .announcedResult(try ResultEnd(&reader, version))
             case .failed:
                 guard let error = try ReplyError(&reader) else { return nil }
                 self = .failed(error)
@@ -60,16 +63,54 @@ enum ForwardedReply {
             return nil
         }
     }
+
+    /// Appends the part as the master sends it.
+    package func encode(_ version: ForwardingVersion, sequence: inout UInt8, into output: inout [UInt8]) {
+        PacketWriter.frame(sequence: &sequence, into: &output) { encodeFrame(version, into: &$0) }
+    }
+
+    private func encodeFrame(_ version: ForwardingVersion, into frame: inout [UInt8]) {
+        frame.append(kind.rawValue)
+        switch self {
+        case .column(let column, _): column.payload.withUnsafeBytes { frame.append(bytes: $0) }
+        case .row(let bytes), .rows(let bytes): frame.append(bytes: bytes)
+        case .rowPiece(let piece): frame += piece.forwardingBytes
+        case .prepared(let statement): frame += statement.forwardingBytes
+        case .wantsFile(let bytes), .progress(let bytes): frame += bytes
+        case .ended(let end), .announcedResult(let end): end.encode(version, into: &frame)
+        case .failed(let error): frame += error.forwardingBytes
+        case .done(let fields): frame += fields.flatMap(\.forwardingBytes)
+        case .sessionState(let report), .carriedVariables(let report): report.encode(into: &frame)
+        }
+    }
+
+    private var kind: Kind {
+        switch self {
+        case .column(_, let isLast): isLast ? .lastColumn : .column
+        case .row: .row
+        case .rows: .rows
+        case .rowPiece: .rowPiece
+        case .prepared: .prepared
+        case .wantsFile: .wantsFile
+        case .progress: .progress
+        case .ended: .ended
+        case .announcedResult: .announcedResult
+        case .failed: .failed
+        case .done: .done
+        case .sessionState: .sessionState
+        case .carriedVariables: .carriedVariables
+        }
+    }
 }
 
 extension PayloadReader {
-    fileprivate mutating func lengthEncodedText() throws(TruncatedPayloadError) -> String {
+    mutating func lengthEncodedText() throws(TruncatedPayloadError) -> String {
         String(decoding: try lengthEncodedString(), as: UTF8.self)
     }
 }
 
 extension [UInt8] {
-    fileprivate mutating func append(text: String) { append(lengthEncoded: Array(text.utf8)) }
+    mutating func append(text: String) { append(lengthEncoded: Array(text.utf8)) }
 }
 
 extension PayloadChunk {
@@ -114,27 +155,49 @@ extension PreparedStatement {
 }
 
 extension ResultEnd {
-    fileprivate init(_ reader: inout PayloadReader) throws(TruncatedPayloadError) {
+    private enum PositionTag { static let none: UInt8 = 0, start: UInt8 = 1, gtid: UInt8 = 2 }
+
+    fileprivate init(_ reader: inout PayloadReader, _ version: ForwardingVersion) throws(TruncatedPayloadError) {
         self.init()
         affectedRows = try reader.lengthEncodedInteger()
         insertID = try reader.lengthEncodedInteger()
         warningCount = try reader.lengthEncodedInteger()
         status = ServerStatus(rawValue: try reader.integer(UInt16.self))
         hasMoreResults = try reader.integer(UInt8.self) != 0
-        let told = try reader.lengthEncodedText()
-        position = told == "-" ? .start : GTID(told).map { Position($0) }
-        infoMessage = [UInt8](try reader.lengthEncodedString())
-        sessionTrackingData = [UInt8](reader.unreadBytes)
+        position = version == .text ? try ReleasedPosition.read(&reader) : try Self.readPosition(&reader)
+        let message: UnsafeRawBufferPointer = try reader.lengthEncodedString()
+        if !message.isEmpty { infoMessage = [UInt8](message) }
+        if !reader.unreadBytes.isEmpty { sessionTrackingData = [UInt8](reader.unreadBytes) }
     }
 
-    var forwardingBytes: [UInt8] {
-        var bytes: [UInt8] = []
-        for number in [affectedRows, insertID, warningCount] { bytes.append(lengthEncoded: number) }
-        bytes.append(littleEndian: (status ?? .autocommit).rawValue)
-        bytes.append(hasMoreResults ? 1 : 0)
-        bytes.append(text: position?.description ?? "")
-        bytes.append(lengthEncoded: infoMessage)
-        return bytes + sessionTrackingData
+    private static func readPosition(_ reader: inout PayloadReader) throws(TruncatedPayloadError) -> Position? {
+        switch try reader.integer(UInt8.self) {
+        case PositionTag.none: return nil
+        case PositionTag.start: return .start
+        case PositionTag.gtid:
+            return Position(
+                GTID(domain: try reader.integer(UInt32.self), server: try reader.integer(UInt32.self), sequence: try reader.integer(UInt64.self)))
+        default: throw TruncatedPayloadError()
+        }
+    }
+
+    fileprivate func encode(_ version: ForwardingVersion, into frame: inout [UInt8]) {
+        frame.append(lengthEncoded: affectedRows)
+        frame.append(lengthEncoded: insertID)
+        frame.append(lengthEncoded: warningCount)
+        frame.append(littleEndian: (status ?? .autocommit).rawValue)
+        frame.append(hasMoreResults ? 1 : 0)
+        if version == .text { ReleasedPosition.append(position, to: &frame) } else { encodePosition(into: &frame) }
+        frame.append(lengthEncoded: infoMessage)
+        if !sessionTrackingData.isEmpty { frame += sessionTrackingData }
+    }
+
+    private func encodePosition(into frame: inout [UInt8]) {
+        guard let gtid = position?.gtid else { return frame.append(position == nil ? PositionTag.none : PositionTag.start) }
+        frame.append(PositionTag.gtid)
+        frame.append(littleEndian: gtid.domain)
+        frame.append(littleEndian: gtid.serverID)
+        frame.append(littleEndian: gtid.sequence)
     }
 }
 
@@ -232,23 +295,23 @@ extension MasterSessionReport {
         self.details = details
     }
 
-    var forwardingBytes: [UInt8] {
-        var bytes: [UInt8] = []
+    fileprivate func encode(into bytes: inout [UInt8]) {
         bytes.append(littleEndian: pins.rawValue)
         bytes.append(lexicalMode.forwardingByte)
-        guard let details else { return bytes }
+        guard let details else { return }
         bytes.append(details.hasUncopiedVariables ? 1 : 0)
-        for value in [details.lastInsertID, details.values.unixTimeMicroseconds, details.values.randomSeed] { bytes.append(littleEndian: value) }
+        bytes.append(littleEndian: details.lastInsertID)
+        bytes.append(littleEndian: details.values.unixTimeMicroseconds)
+        bytes.append(littleEndian: details.values.randomSeed)
         bytes.append(UInt8(details.settings.count))
         for setting in details.settings {
             bytes.append(lengthEncoded: Array(setting.variables.sorted().joined(separator: ",").utf8))
             bytes.append(lengthEncoded: setting.sql)
         }
-        guard let writes = details.writes else { return bytes }
+        guard let writes = details.writes else { return }
         bytes.append(writes.rawValue)
-        guard let effects = details.partialEffects else { return bytes }
+        guard let effects = details.partialEffects else { return }
         bytes.append(lengthEncoded: effects.database ?? [])
         bytes.append(text: effects.lastWrite.description)
-        return bytes
     }
 }

@@ -1,16 +1,26 @@
-import ClusterModel
+package import ClusterModel
 import MySQLProtocol
-import SessionMachine
+package import SessionMachine
 
 /// The facts about a client's session that a slave gives to the master on each new connection.
 package struct ForwardedIdentity: Equatable, Sendable {
-    let id: SessionID
-    let isBoundToMaster: Bool
-    let lastInsertID: UInt64
+    package let id: SessionID
+    package let isBoundToMaster: Bool
+    package let lastInsertID: UInt64
     /// The slave's level. The two last fields are sent from `ForwardingLevel.checkedReplay` on.
-    var level: ForwardingLevel = .runOptions
+    package var level: ForwardingLevel
     /// Whether an earlier connection of the session may have advanced a sequence.
-    var mayHaveLostSequenceValues: Bool = false
+    package var mayHaveLostSequenceValues: Bool
+
+    package init(
+        id: SessionID, isBoundToMaster: Bool, lastInsertID: UInt64, level: ForwardingLevel = .runOptions, mayHaveLostSequenceValues: Bool = false
+    ) {
+        self.id = id
+        self.isBoundToMaster = isBoundToMaster
+        self.lastInsertID = lastInsertID
+        self.level = level
+        self.mayHaveLostSequenceValues = mayHaveLostSequenceValues
+    }
 
     var encodedBytes: [UInt8] {
         var bytes: [UInt8] = []

@@ -1,0 +1,196 @@
+package import ClusterModel
+package import MySQLProtocol
+package import SessionMachine
+import StatementGate
+
+/// One request of a forwarded session, from its slave to the master.
+package enum ForwardedRequest: Equatable, Sendable {
+    case statement([UInt8], StatementForm)
+    case loginOptions(LoginOptions, isDriver: Bool)
+    /// The client's credentials, as `ForwardedLogin` encodes them.
+    case login([UInt8])
+    case identity(ForwardedIdentity)
+    case consistency(ReadConsistency)
+    /// The ID that the client has given to the next statement's transaction.
+    case transactionID(TransactionID)
+    /// The ID for the open transaction, whose COMMIT follows the reply.
+    case commitID(TransactionID)
+    case outcome(TransactionID)
+    case closeCursor(UInt32)
+    /// The options of the next statement. This has no reply.
+    case runOptions(RunOptions)
+    /// A part of the file that the running statement reads. This has no reply.
+    case filePart([UInt8])
+    /// Kills the running statement. This has no reply.
+    case interruption
+
+    enum Kind: UInt8 {
+        case preparation = 1, execution, fetch, closeCursor, fieldList, loginOptions, login, filePart, interruption, commitID, identity, runOptions
+        case query, transactionID, consistency, outcome
+    }
+
+    /// Whether a frame that begins with this byte is a statement, which may be answered with an error instead of being read.
+    package static func isStatement(kind: UInt8) -> Bool { [.query, .preparation, .execution].contains(Kind(rawValue: kind)) }
+
+    // MARK: Decoding
+
+    /// Returns nil if the frame is malformed or of an unknown kind.
+    package init?(_ frame: UnsafeRawBufferPointer) {
+        var reader: PayloadReader = PayloadReader(frame)
+        guard let kind = (try? reader.integer(UInt8.self)).flatMap(Kind.init), let request = try? Self.read(kind, &reader) else { return nil }
+        self = request
+    }
+
+    private static func read(_ kind: Kind, _ reader: inout PayloadReader) throws(TruncatedPayloadError) -> ForwardedRequest? {
+        switch kind {
+        case .query: .statement([UInt8](reader.unreadBytes), .text)
+        case .preparation: .statement([UInt8](reader.unreadBytes), .preparation)
+        case .fieldList: .statement([UInt8](reader.unreadBytes), .fieldList)
+        case .execution: try readExecution(&reader)
+        case .fetch: .statement([], .fetch(StatementCursor(statement: try reader.integer(UInt32.self), rows: try reader.integer(UInt32.self))))
+        case .closeCursor: .closeCursor(try reader.integer(UInt32.self))
+        case .loginOptions: try readLoginOptions(&reader)
+        case .login: .login([UInt8](reader.unreadBytes))
+        case .identity: try ForwardedIdentity(&reader).map { .identity($0) }
+        case .runOptions: try RunOptions(&reader).map { .runOptions($0) }
+        case .filePart: .filePart([UInt8](reader.unreadBytes))
+        case .interruption: .interruption
+        case .commitID: TransactionID(reader.remainingText).map { .commitID($0) }
+        case .transactionID: TransactionID(reader.remainingText).map { .transactionID($0) }
+        case .outcome: TransactionID(reader.remainingText).map { .outcome($0) }
+        case .consistency: ReadConsistency(rawValue: reader.remainingText).map { .consistency($0) }
+        }
+    }
+
+    private static func readExecution(_ reader: inout PayloadReader) throws(TruncatedPayloadError) -> ForwardedRequest? {
+        guard let kind = StatementValues.Kind(rawValue: try reader.integer(UInt8.self)) else { return nil }
+        let cursor: UInt32 = try reader.integer(UInt32.self)
+        let hasDatabase: Bool = try reader.integer(UInt8.self) != 0
+        let database: [UInt8] = [UInt8](try reader.lengthEncodedString())
+        let sql: [UInt8] = [UInt8](try reader.lengthEncodedString())
+        let payload: [UInt8] = [UInt8](try reader.lengthEncodedString())
+        var long: [StatementValues.LongData] = []
+        while !reader.unreadBytes.isEmpty {
+            long.append(StatementValues.LongData(parameter: try reader.integer(UInt16.self), bytes: [UInt8](try reader.lengthEncodedString())))
+        }
+        let values: StatementValues = StatementValues(
+            kind, payload: payload, long: long, database: hasDatabase ? database : nil, cursor: cursor == 0 ? nil : cursor)
+        return .statement(sql, .execution(values))
+    }
+
+    private static func readLoginOptions(_ reader: inout PayloadReader) throws(TruncatedPayloadError) -> ForwardedRequest {
+        let flags: UInt8 = try reader.integer(UInt8.self)
+        let isDriver: Bool = try reader.integer(UInt8.self) != 0
+        var options: LoginOptions = LoginOptions(
+            countsFoundRows: flags & 1 != 0, sendsFiles: flags & 2 != 0, collation: reader.unreadBytes.isEmpty ? nil : reader.remainingText)
+        options.ignoresSpace = flags & 4 != 0
+        return .loginOptions(options, isDriver: isDriver)
+    }
+
+    // MARK: Encoding
+
+    /// Appends the request as a slave sends it.
+    package func encode(_ version: ForwardingVersion, into output: inout [UInt8]) {
+        var sequence: UInt8 = 0
+        switch version {
+        case .frames: PacketWriter.frame(sequence: &sequence, into: &output) { encodeFrame(into: &$0) }
+        case .text: output += releasedLine
+        }
+    }
+
+    func encodeFrame(into frame: inout [UInt8]) {
+        func begin(_ kind: Kind, text: String = "") {
+            frame.append(kind.rawValue)
+            if !text.isEmpty { frame += text.utf8 }
+        }
+        switch self {
+        case .statement(let sql, let form): Self.encode(sql, form, into: &frame)
+        case .loginOptions(let options, let isDriver):
+            let flags: UInt8 = (options.countsFoundRows ? 1 : 0) | (options.allowsLocalInfile ? 2 : 0) | (options.ignoresSpace ? 4 : 0)
+            frame += [Kind.loginOptions.rawValue, flags, isDriver ? 1 : 0] + (options.collation ?? "").utf8
+        case .login(let bytes): frame += [Kind.login.rawValue] + bytes
+        case .identity(let identity): frame += [Kind.identity.rawValue] + identity.encodedBytes
+        case .consistency(let level): begin(.consistency, text: level.rawValue)
+        case .transactionID(let id): begin(.transactionID, text: id.description)
+        case .commitID(let id): begin(.commitID, text: id.description)
+        case .outcome(let id): begin(.outcome, text: id.description)
+        case .closeCursor(let statement):
+            begin(.closeCursor)
+            frame.append(littleEndian: statement)
+        case .runOptions(let options):
+            begin(.runOptions)
+            options.encode(into: &frame)
+        case .filePart(let bytes):
+            begin(.filePart)
+            frame += bytes
+        case .interruption: begin(.interruption)
+        }
+    }
+
+    private static func encode(_ sql: [UInt8], _ form: StatementForm, into frame: inout [UInt8]) {
+        func appendText(as kind: Kind) {
+            frame.append(kind.rawValue)
+            sql.withUnsafeBytes { frame.append(bytes: $0) }
+        }
+        switch form {
+        case .text: appendText(as: .query)
+        case .preparation: appendText(as: .preparation)
+        case .fieldList: appendText(as: .fieldList)
+        case .execution(let values):
+            frame.append(Kind.execution.rawValue)
+            frame.append(values.kind.rawValue)
+            frame.append(littleEndian: values.cursorStatementID ?? 0)
+            frame.append(values.database == nil ? 0 : 1)
+            frame.append(lengthEncoded: values.database ?? [])
+            frame.append(lengthEncoded: sql)
+            frame.append(lengthEncoded: values.payload)
+            for long in values.longData {
+                frame.append(littleEndian: long.parameter)
+                frame.append(lengthEncoded: long.bytes)
+            }
+        case .fetch(let cursor):
+            frame.append(Kind.fetch.rawValue)
+            frame.append(littleEndian: cursor.statementID)
+            frame.append(littleEndian: cursor.rowsToFetch)
+        }
+    }
+}
+
+extension PayloadReader {
+    fileprivate var remainingText: String { String(decoding: unreadBytes, as: UTF8.self) }
+}
+
+extension RunOptions {
+    private enum Flag {
+        static let isPinned: UInt8 = 1, isRepetition: UInt8 = 2, followsSlaveRead: UInt8 = 4, hasCommitID: UInt8 = 64
+        static let missingCountsShift: UInt8 = 3
+    }
+
+    /// Returns nil if the ID is not one that a node has made.
+    fileprivate init?(_ reader: inout PayloadReader) throws(TruncatedPayloadError) {
+        let flags: UInt8 = try reader.integer(UInt8.self)
+        let values: PinnedValues = PinnedValues(
+            unixTimeMicroseconds: try reader.integer(UInt64.self), randomSeed: try reader.integer(UInt64.self),
+            insertID: try reader.integer(UInt64.self))
+        let id: TransactionID? = TransactionID(reader.remainingText)
+        guard id?.isAutomatic ?? reader.unreadBytes.isEmpty else { return nil }
+        self.init(pinnedValues: flags & Flag.isPinned != 0 ? values : nil, isRepetition: flags & Flag.isRepetition != 0)
+        if flags & Flag.hasCommitID != 0 { commitID = id } else { outcomeID = id }
+        followsSlaveRead = flags & Flag.followsSlaveRead != 0
+        missingCounts = EarlierCounts(rawValue: flags >> Flag.missingCountsShift).intersection(.all)
+    }
+
+    fileprivate func encode(into frame: inout [UInt8]) {
+        var flags: UInt8 = missingCounts.rawValue << Flag.missingCountsShift
+        if pinnedValues != nil { flags |= Flag.isPinned }
+        if isRepetition { flags |= Flag.isRepetition }
+        if followsSlaveRead { flags |= Flag.followsSlaveRead }
+        if commitID != nil { flags |= Flag.hasCommitID }
+        frame.append(flags)
+        let values: PinnedValues = pinnedValues ?? PinnedValues()
+        frame.append(littleEndian: values.unixTimeMicroseconds)
+        frame.append(littleEndian: values.randomSeed)
+        frame.append(littleEndian: values.insertID)
+        if let id = commitID ?? outcomeID { frame += id.description.utf8 }
+    }
+}
