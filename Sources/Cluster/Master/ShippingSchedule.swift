@@ -53,7 +53,7 @@ import Replication
 
     private func scheduleBatch() {
         guard timer == nil else { return }
-        timer = loop.after(milliseconds: ShippingPacer.batchMs) { [weak self] in self?.flush() }
+        timer = loop.after(milliseconds: pacer.batchMs) { [weak self] in self?.flush() }
     }
 
     private func flush() {

@@ -5,8 +5,10 @@ package import ClusterModel
 /// A commit needs only the fastest slaves. Under load, the others receive the log every few milliseconds, which saves each of them most
 /// wake-ups and syncs. Each batch goes to all slaves at the same time, so a slave that has become faster takes over the role.
 package struct ShippingPacer: Sendable {
-    package static let batchMs: Int = 8
-    private static let batchingPerSecond: Int = 300
+    private static let batchingPerSecond: Int = 40
+    /// From this rate on, a shorter interval already saves most wake-ups.
+    private static let heavyPerSecond: Int = 300
+    private static let lightBatchMs: Int = 20, heavyBatchMs: Int = 8
 
     private var rate = EventRate()
     private var lastSequence: UInt64 = 0
@@ -19,11 +21,13 @@ package struct ShippingPacer: Sendable {
     /// Whether the load is high enough for batches.
     package var isBusy: Bool { rate.perSecond >= Self.batchingPerSecond }
 
+    package var batchMs: Int { rate.perSecond >= Self.heavyPerSecond ? Self.heavyBatchMs : Self.lightBatchMs }
+
     /// Records that the log has grown. Returns true if all slaves must receive it now.
     package mutating func logGrew(to position: Position, nowMs: Int) -> Bool {
         rate.record(Int(min(max(position.sequence, lastSequence) - lastSequence, 1000)), nowMs: nowMs)
         lastSequence = position.sequence
-        return !isBusy || nowMs - batchSentAtMs >= Self.batchMs
+        return !isBusy || nowMs - batchSentAtMs >= batchMs
     }
 
     package mutating func batchSent(nowMs: Int) { batchSentAtMs = nowMs }

@@ -44,11 +44,11 @@ package final class EventLoop {
     }
 
     private static let eventsPerPollMax = 256
-    /// The maximum time that `drainEvents` may occupy the queue. Signal handlers and other Dispatch work on the queue can be delayed this long.
-    private static let drainNanosecondsMax: UInt64 = 20_000_000
+    /// The maximum time that `drainEvents` may occupy the queue. Other threads submit work through `inbox`, which does not wait for that.
+    private static let drainNanosecondsMax: UInt64 = 1_000_000_000
     /// How long `epoll_wait` waits for another event before the loop yields the queue. Waiting avoids a wake-up through Dispatch, which
     /// costs as much CPU time as serving a request.
-    private static let pollTimeoutMsMax: UInt64 = 4
+    private static let pollTimeoutMsMax: UInt64 = 100
     private static let inboxEpollToken = UInt64.max
 
     private let epollDescriptor: Int32

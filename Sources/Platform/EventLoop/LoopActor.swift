@@ -4,7 +4,7 @@ package import SystemIO
 
 /// Runs an actor's jobs on an event loop. Accessing the actor's state from another thread then fails to compile or traps.
 package final class LoopExecutor: SerialExecutor {
-    /// The queue on which the loop runs. Use it as the target of Dispatch sources.
+    /// The queue on which the loop runs. A running loop rarely yields it, so other threads use `post`.
     package let queue: DispatchQueue
     private let inbox = Mutex<LoopInbox?>(nil)
 
