@@ -270,7 +270,7 @@ let fuzzer: Target = program(
     "Tests/Fuzz/Fuzz",
     [
         "BinlogFormat", "ClusterModel", "Consensus", "DataDirectory", "Digests", "EventLoop", "HTTPProtocol", "MySQLProtocol", "NodeConfig",
-        "PeerProtocol", "PeerTransport", "Replication", "SessionRuntime", "StatementGate", "TLS", "Telemetry", "TextProtocol",
+        "PeerProtocol", "PeerTransport", "Replication", "StatementGate", "TLS", "Telemetry", "TextProtocol",
     ], named: "fuzz")
 
 let testTargets: [Target] = [
@@ -348,12 +348,13 @@ let testTargets: [Target] = [
     tests("Tests/Unit/Protocols/BinlogFormatTests", ["BinlogFormat", "ClusterModel"], resources: [.copy("Golden")]),
     tests("Tests/Unit/Protocols/HTTPProtocolTests", ["HTTPProtocol"]),
     tests("Tests/Unit/Protocols/MySQLProtocolTests", ["ClusterModel", "MySQLProtocol"], resources: [.copy("Golden")]),
+    tests("Tests/Unit/Protocols/PeerProtocolTests", ["ClusterModel", "MySQLProtocol", "PeerProtocol", "SessionMachine", "StatementGate"]),
     tests("Tests/Unit/Protocols/TextProtocolTests", ["AdminAPI", "ClusterModel", "TextProtocol"]),
     tests(
         "Tests/Unit/ReleasedFormatTests",
         [
             "ClusterModel", "Consensus", "DataDirectory", "EventLoop", "MariaDBConnector", "NodeConfig", "PeerProtocol", "PeerTransport",
-            "Replication", "ReplicationLog", "SessionRuntime", "TableChecksums", "Telemetry",
+            "Replication", "ReplicationLog", "TableChecksums", "Telemetry",
         ], exclude: ["Golden"]),
     tests("Tests/Unit/Sessions/MySQLFrontEndTests", ["ClusterModel", "MySQLFrontEnd", "MySQLProtocol", "TextProtocol"]),
     tests("Tests/Unit/Sessions/SessionMachineTests", ["ClusterModel", "Consensus", "MySQLProtocol", "SessionMachine", "StatementGate"]),

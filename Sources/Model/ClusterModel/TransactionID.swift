@@ -6,11 +6,12 @@ package struct TransactionID: Hashable, Sendable, CustomStringConvertible {
 
     /// The ID itself: 1 to 64 characters from the set A-Z a-z 0-9 . _ : -
     package let description: String
+    package let isAutomatic: Bool
 
     /// Returns nil if the text is not a valid ID.
     package init?(_ text: String) {
         guard (1...Self.bytesMax).contains(text.utf8.count), text.utf8.allSatisfy(Self.isAllowedByte) else { return nil }
-        description = text
+        self.init(unchecked: text)
     }
 
     /// Makes the ID that a node gives to a driver's transaction. Such IDs sort by time, and expire after `automaticLifetimeMs`.
@@ -21,9 +22,10 @@ package struct TransactionID: Hashable, Sendable, CustomStringConvertible {
     /// The text that the automatic IDs of this time begin with.
     package static func automaticPrefix(unixTimeMs: UInt64) -> String { "\(automaticNamespace)\(String(unixTimeMs | 1 << 48, radix: 16))-" }
 
-    package var isAutomatic: Bool { description.utf8.starts(with: Self.automaticNamespace.utf8) }
-
-    private init(unchecked text: String) { description = text }
+    private init(unchecked text: String) {
+        description = text
+        isAutomatic = text.hasPrefix(Self.automaticNamespace)
+    }
 
     private static func isAllowedByte(_ byte: UInt8) -> Bool {
         switch byte {

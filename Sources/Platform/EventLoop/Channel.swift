@@ -281,7 +281,7 @@ package final class Channel: DescriptorWatcher, IterationEndWork {
     private func readAvailable() {
         for _ in 0..<Self.readsPerEvent {
             guard isOpen, shouldRead else { return }
-            let count = read(descriptor, loop.readBuffer.baseAddress, loop.readBuffer.count)
+            let count = recv(descriptor, loop.readBuffer.baseAddress, loop.readBuffer.count, 0)
             if count > 0 {
                 processInput(UnsafeRawBufferPointer(rebasing: loop.readBuffer[..<count]))
                 if count < loop.readBuffer.count { return }

@@ -5,9 +5,9 @@ import Synchronization
 package import SystemIO
 
 /// A set of epoll events, either requested or reported.
-package struct Readiness: OptionSet, Sendable {
-    package let rawValue: UInt32
-    package init(rawValue: UInt32) { self.rawValue = rawValue }
+@usableFromInline package struct Readiness: OptionSet, Sendable {
+    @usableFromInline package let rawValue: UInt32
+    @inlinable package init(rawValue: UInt32) { self.rawValue = rawValue }
 
     package static let readable = Readiness(rawValue: EPOLLIN.rawValue)
     package static let writable = Readiness(rawValue: EPOLLOUT.rawValue)
@@ -205,8 +205,12 @@ package final class EventLoop {
 
     // MARK: Time
 
-    /// The monotonic clock, in nanoseconds.
-    package static func nowNanoseconds() -> UInt64 { DispatchTime.now().uptimeNanoseconds }
+    /// The monotonic clock, in nanoseconds. `DispatchTime` uses the same one.
+    package static func nowNanoseconds() -> UInt64 {
+        var now: timespec = timespec()
+        clock_gettime(CLOCK_MONOTONIC, &now)
+        return UInt64(now.tv_sec) * 1_000_000_000 + UInt64(now.tv_nsec)
+    }
 
     /// The monotonic clock, in milliseconds.
     package static func nowMs() -> Int { Int(nowNanoseconds() / 1_000_000) }

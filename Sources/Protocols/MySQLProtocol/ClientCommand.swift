@@ -44,6 +44,13 @@ package enum ClientCommand: Equatable, Sendable {
     /// Whether the code is that of COM_QUERY or COM_STMT_EXECUTE.
     package static func runsStatement(code: UInt8) -> Bool { code == 0x03 || code == 0x17 }
 
+    /// Reads a COM_STMT_EXECUTE without copying it. Returns nil for any other payload.
+    package static func execution(in payload: UnsafeRawBufferPointer) -> (statementID: UInt32, rest: UnsafeRawBufferPointer)? {
+        var reader: PayloadReader = PayloadReader(payload)
+        guard (try? reader.integer(UInt8.self)) == 0x17, let id = try? reader.integer(UInt32.self) else { return nil }
+        return (id, reader.unreadBytes)
+    }
+
     package init(payload: UnsafeRawBufferPointer, capabilities: Capabilities) {
         guard let code = payload.first else {
             self = .unknown(0)

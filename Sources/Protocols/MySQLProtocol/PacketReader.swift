@@ -23,10 +23,12 @@ package enum Packet {
         Int(bytes[offset]) | Int(bytes[offset + 1]) << 8 | Int(bytes[offset + 2]) << 16
     }
 
-    /// Returns the payload and the sequence number if `bytes` is exactly one packet, and that packet is not empty.
-    package static func single(in bytes: UnsafeRawBufferPointer) -> (payload: UnsafeRawBufferPointer, sequence: UInt8)? {
-        guard bytes.count > headerBytes, bytes.count < payloadBytesMax, length(in: bytes, at: 0) == bytes.count - headerBytes else { return nil }
-        return (UnsafeRawBufferPointer(rebasing: bytes[headerBytes...]), bytes[headerBytes - 1])
+    /// Returns the first packet's payload, if it is complete, not empty, and does not continue in another packet.
+    package static func leadingPayload(in bytes: UnsafeRawBufferPointer) -> UnsafeRawBufferPointer? {
+        guard bytes.count > headerBytes, case let length = length(in: bytes, at: 0), length > 0, length < payloadBytesMax,
+            length <= bytes.count - headerBytes
+        else { return nil }
+        return UnsafeRawBufferPointer(rebasing: bytes[headerBytes..<headerBytes + length])
     }
 }
 
@@ -81,7 +83,8 @@ package struct PacketReader: Sendable {
     package var allocatedBytes: Int { buffer.capacity + multiPacketPayload.capacity }
 
     /// Whether the next byte from the connection begins a payload.
-    package var isEmpty: Bool { readOffset == buffer.count && !isReassembling && chunkedPayload == nil && discarded == nil }
+    /// The getter is mutating, because the compiler would otherwise copy the reader to call it.
+    package var isEmpty: Bool { mutating get { readOffset == buffer.count && !isReassembling && chunkedPayload == nil && discarded == nil } }
 
     /// Removes and returns the bytes that were received but not yet delivered.
     package mutating func drainRemainingBytes() -> [UInt8] {

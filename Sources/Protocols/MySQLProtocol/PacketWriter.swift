@@ -43,10 +43,7 @@ package enum PacketWriter {
 
     /// Appends the header of a packet whose payload has length `bytes`.
     package static func appendHeader(bytes: Int, sequence: inout UInt8, into output: inout [UInt8]) {
-        output.append(UInt8(truncatingIfNeeded: bytes))
-        output.append(UInt8(truncatingIfNeeded: bytes >> 8))
-        output.append(UInt8(truncatingIfNeeded: bytes >> 16))
-        output.append(sequence)
+        output.append(littleEndian: UInt32(truncatingIfNeeded: bytes) & 0xff_ffff | UInt32(sequence) << 24)
         sequence &+= 1
     }
 

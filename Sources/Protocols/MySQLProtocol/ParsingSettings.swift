@@ -2,7 +2,32 @@
 ///
 /// A server parses a prepared statement once. A node prepares it again on whichever connection executes it, so it must know whether the
 /// text still means the same.
-package struct ParsingSettings: Sendable, Equatable {
+package final class ParsingSettings: Sendable, Equatable {
+    private let values: ParsingValues
+
+    package init() { values = ParsingValues() }
+    private init(_ values: ParsingValues) { self.values = values }
+
+    package static func == (one: ParsingSettings, other: ParsingSettings) -> Bool { one === other || one.values == other.values }
+
+    /// Returns the settings after a statement for which the server has reported this change.
+    ///
+    /// - Parameters:
+    ///   - literalSQL: the statement, if it assigns only literals. No other statement's text determines a collation.
+    ///   - mayBeTemporary: whether the server may have restored the reported variables since, which leaves their values unknown.
+    package func recording(_ change: SessionChange, literalSQL: [UInt8]?, mayBeTemporary: Bool) -> ParsingSettings {
+        var changed: ParsingValues = values
+        changed.record(change, literalSQL: literalSQL, mayBeTemporary: mayBeTemporary)
+        return changed == values ? self : ParsingSettings(changed)
+    }
+
+    /// Returns the variable that may give `sql` another meaning than it had under the `earlier` settings, or nil if there is none.
+    package func difference(from earlier: ParsingSettings, for sql: [UInt8], login: LoginOptions, defaultSQLMode: String) -> String? {
+        values.difference(from: earlier.values, for: sql, login: login, defaultSQLMode: defaultSQLMode)
+    }
+}
+
+private struct ParsingValues: Sendable, Equatable {
     /// For each `sql_mode` flag, the lowercase fragments without which a text is parsed alike under either value. Any flag that is not
     /// listed may affect every text.
     private static let fragmentsByFlag: [Substring: [String]] = [
@@ -26,14 +51,7 @@ package struct ParsingSettings: Sendable, Equatable {
     private var collationSQL: [UInt8]?
     private var unknownValueCount: UInt = 0
 
-    package init() {}
-
-    /// Records what the server has reported for a statement.
-    ///
-    /// - Parameters:
-    ///   - literalSQL: the statement, if it assigns only literals. No other statement's text determines a collation.
-    ///   - mayBeTemporary: whether the server may have restored the reported variables since, which leaves their values unknown.
-    package mutating func record(_ change: SessionChange, literalSQL: [UInt8]?, mayBeTemporary: Bool) {
+    mutating func record(_ change: SessionChange, literalSQL: [UInt8]?, mayBeTemporary: Bool) {
         if let mode = change.sqlMode { sqlMode = mayBeTemporary ? unknownValue() : mode }
         if let charset = change.variables["character_set_client"] { clientCharset = mayBeTemporary ? unknownValue() : charset }
         let ofCollation: String? = change.variables["collation_connection"].map { String($0.prefix { $0 != "_" }) }
@@ -49,8 +67,7 @@ package struct ParsingSettings: Sendable, Equatable {
         return "unknown \(unknownValueCount)"
     }
 
-    /// Returns the variable that may give `sql` another meaning than it had under the `earlier` settings, or nil if there is none.
-    package func difference(from earlier: ParsingSettings, for sql: [UInt8], login: LoginOptions, defaultSQLMode: String) -> String? {
+    func difference(from earlier: ParsingValues, for sql: [UInt8], login: LoginOptions, defaultSQLMode: String) -> String? {
         let initialMode: String = (login.sqlMode ?? defaultSQLMode) + (login.ignoresSpace ? ",IGNORE_SPACE" : "")
         let changedFlags: Set<Substring> = Set((sqlMode ?? initialMode).split(separator: ","))
             .symmetricDifference((earlier.sqlMode ?? initialMode).split(separator: ","))

@@ -5,7 +5,7 @@ package enum StatementForm: Sendable, Equatable {
     /// COM_STMT_PREPARE: describes the parameters and columns without running the statement.
     case preparation
     /// Executes a prepared statement with bound values and returns rows in binary format.
-    indirect case execution(StatementValues)
+    case execution(StatementValues)
     /// COM_FIELD_LIST: lists a table's columns. The text is the table name, a NUL byte and a pattern.
     case fieldList
     /// COM_STMT_FETCH: returns the next rows of the statement's cursor.
@@ -36,7 +36,7 @@ package struct StatementCursor: Sendable, Equatable {
 /// The parameters of a prepared statement, in the wire format that follows the statement ID.
 ///
 /// Source: https://mariadb.com/kb/en/com_stmt_execute/
-package struct StatementValues: Sendable, Equatable {
+package final class StatementValues: Sendable, Equatable {
     /// COM_STMT_EXECUTE or COM_STMT_BULK_EXECUTE.
     package enum Kind: UInt8, Sendable { case one = 0x17, bulk = 0xfa }
 
@@ -59,14 +59,23 @@ package struct StatementValues: Sendable, Equatable {
     /// The client's statement ID, if the client requested a cursor.
     package let cursorStatementID: UInt32?
     /// See `PreparedStatement.parsingSettings`.
-    package var parsingSettings: ParsingSettings?
+    package let parsingSettings: ParsingSettings?
 
-    package init(_ kind: Kind, payload: [UInt8], long: [LongData] = [], database: [UInt8]? = nil, cursor: UInt32? = nil) {
+    package init(
+        _ kind: Kind, payload: [UInt8], long: [LongData] = [], database: [UInt8]? = nil, cursor: UInt32? = nil,
+        parsingSettings: ParsingSettings? = nil
+    ) {
+        self.parsingSettings = parsingSettings
         self.kind = kind
         self.payload = payload
         self.longData = long
         self.database = database
         self.cursorStatementID = cursor
+    }
+
+    package static func == (one: StatementValues, other: StatementValues) -> Bool {
+        one.kind == other.kind && one.payload == other.payload && one.longData == other.longData && one.database == other.database
+            && one.cursorStatementID == other.cursorStatementID && one.parsingSettings == other.parsingSettings
     }
 
     package var byteCount: Int { longData.isEmpty ? payload.count : longData.reduce(payload.count) { $0 + $1.bytes.count } }

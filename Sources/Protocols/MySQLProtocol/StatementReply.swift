@@ -25,7 +25,14 @@ package struct StatementEnd: Sendable, Equatable {
     package var status: ServerStatus = []
     /// The human-readable summary, such as `Rows matched: 1  Changed: 1  Warnings: 0`.
     package var info: [UInt8] = []
-    package var sessionChange = SessionChange()
+    /// It has one element if the server has reported a change. Most replies have none, and are then cheap to pass on.
+    var sessionChanges: [SessionChange] = []
+
+    package var hasSessionChange: Bool { !sessionChanges.isEmpty }
+    package var sessionChange: SessionChange {
+        get { sessionChanges.first ?? SessionChange() }
+        set { sessionChanges = [newValue] }
+    }
 }
 
 /// A statement's parameters and result columns, as the server reports them when it prepares the statement.
@@ -93,7 +100,7 @@ package struct StatementReply: Sendable {
 
     private enum State { case awaiting, columns(left: Int), rows, preparedParts(left: Int) }
 
-    private var state = State.awaiting
+    private var state = State.awaiting { didSet { rowFormat = isReadingRows ? formatOfRequest : nil } }
     private var columns: [ColumnDefinition] = []
     private var columnCount = 0
     private var request = Request.query
@@ -115,9 +122,10 @@ package struct StatementReply: Sendable {
     package var isReadingRows: Bool { if case .rows = state { true } else { false } }
 
     /// The format of the rows that may come next. It is nil if the next packet cannot be a row.
-    package var rowFormat: RowPackets.Format? {
-        guard isReadingRows else { return nil }
-        return switch request {
+    package private(set) var rowFormat: RowPackets.Format?
+
+    private var formatOfRequest: RowPackets.Format? {
+        switch request {
         case .query: .text(columnCount: columnCount)
         case .execution, .fetch: .binary
         case .preparation, .fieldList: nil

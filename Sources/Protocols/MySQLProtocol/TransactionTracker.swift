@@ -1,8 +1,8 @@
 /// The kinds of table that the open transaction has written to. The raw values are part of the forwarding protocol.
-package struct TransactionWrites: OptionSet, Sendable {
-    package let rawValue: UInt8
+@usableFromInline package struct TransactionWrites: OptionSet, Sendable {
+    @usableFromInline package let rawValue: UInt8
 
-    package init(rawValue: UInt8) { self.rawValue = rawValue }
+    @inlinable package init(rawValue: UInt8) { self.rawValue = rawValue }
 
     package static let transactional: TransactionWrites = TransactionWrites(rawValue: 1)
     /// A rollback does not undo these writes, and they are replicated before the commit.
@@ -25,9 +25,13 @@ package struct TransactionTracker: Sendable {
     package init() {}
 
     package mutating func replied(_ change: SessionChange, inTransaction: Bool) {
+        if inTransaction, !change.variables.isEmpty, change.variables[Self.variable] != nil { isDisturbed = true }
+        replied(reporting: change.transactionWrites, inTransaction: inTransaction)
+    }
+
+    package mutating func replied(reporting reported: TransactionWrites?, inTransaction: Bool) {
         guard inTransaction else { return self = TransactionTracker() }
-        if !change.variables.isEmpty, change.variables[Self.variable] != nil { isDisturbed = true }
-        if let reported = change.transactionWrites, !isDisturbed {
+        if let reported, !isDisturbed {
             writes = reported
         } else if !isOpen || isDisturbed {
             writes.insert(.unreported)

@@ -30,44 +30,44 @@ final class ClientStatement {
     private(set) var hasCursor = false
 
     /// Returns the values of a COM_STMT_EXECUTE. Parameter types are always included, because each execution may use a different connection.
-    func executionValues(_ payload: [UInt8]) -> StatementValues {
+    func executionValues(_ payload: UnsafeRawBufferPointer) -> StatementValues {
         defer { discardLongData() }
-        var payload = payload
-        // Servers support only the read-only cursor type.
         hasCursor = (payload.first ?? 0) & 1 != 0
-        if (payload.first ?? 0) > 1 { payload[0] &= 1 }
-        let cursor = hasCursor ? id : nil
-        guard let count = prepared?.parameters.count else {
-            unparsedExecution = payload
-            return StatementValues(.one, payload: payload, long: longData, cursor: cursor)
+        var bytes: [UInt8]
+        if let count = prepared?.parameters.count {
+            if let unparsed = unparsedExecution.take() { unparsed.withUnsafeBytes { _ = insertingParameterTypes($0, count) } }
+            bytes = insertingParameterTypes(payload, count)
+        } else {
+            bytes = [UInt8](payload)
+            unparsedExecution = bytes
         }
-        if let unparsedExecution { _ = insertingParameterTypes(unparsedExecution, count) }
-        unparsedExecution = nil
-        return StatementValues(.one, payload: insertingParameterTypes(payload, count), long: longData, database: prepared?.database, cursor: cursor)
+        // Servers support only the read-only cursor type.
+        if (payload.first ?? 0) > 1 { bytes[0] &= 1 }
+        return StatementValues(
+            .one, payload: bytes, long: longData, database: prepared?.database, cursor: hasCursor ? id : nil,
+            parsingSettings: prepared?.parsingSettings)
     }
 
     func bulkValues(_ payload: [UInt8]) -> StatementValues {
         discardLongData()
-        return StatementValues(.bulk, payload: payload, database: prepared?.database)
+        return StatementValues(.bulk, payload: payload, database: prepared?.database, parsingSettings: prepared?.parsingSettings)
     }
 
     /// Inserts the saved types if the payload has none. Payload layout: header, NULL bitmap, "types follow" flag, types, values.
-    private func insertingParameterTypes(_ payload: [UInt8], _ count: Int) -> [UInt8] {
+    private func insertingParameterTypes(_ payload: UnsafeRawBufferPointer, _ count: Int) -> [UInt8] {
         let flag = Self.executeHeaderBytes + (count + 7) / 8
-        guard count > 0, flag < payload.count else { return payload }
+        guard count > 0, flag < payload.count else { return [UInt8](payload) }
         guard payload[flag] == 0 else {
             parameterTypes = Array(payload[(flag + 1)...].prefix(2 * count))
-            return payload
+            return [UInt8](payload)
         }
-        guard parameterTypes.count == 2 * count else { return payload }
+        guard parameterTypes.count == 2 * count else { return [UInt8](payload) }
         var whole: [UInt8] = []
         whole.reserveCapacity(payload.count + parameterTypes.count)
-        payload.withUnsafeBytes { bytes in
-            whole.append(bytes: UnsafeRawBufferPointer(rebasing: bytes[..<flag]))
-            whole.append(1)
-            parameterTypes.withUnsafeBytes { whole.append(bytes: $0) }
-            whole.append(bytes: UnsafeRawBufferPointer(rebasing: bytes[(flag + 1)...]))
-        }
+        whole.append(bytes: UnsafeRawBufferPointer(rebasing: payload[..<flag]))
+        whole.append(1)
+        parameterTypes.withUnsafeBytes { whole.append(bytes: $0) }
+        whole.append(bytes: UnsafeRawBufferPointer(rebasing: payload[(flag + 1)...]))
         return whole
     }
 

@@ -100,12 +100,17 @@ final class MySQLFrontEnd: ChannelHandler, FrontEnd {
     /// Handles the usual case without buffering: the bytes are one statement, and the client has all earlier replies.
     private func beginLoneStatement(_ bytes: UnsafeRawBufferPointer) -> Bool {
         guard replies.hasNoPendingReplies, replies.compression == nil, packetReader.isEmpty, queuedRequests.isEmpty, longDataBytes == 0,
-            case nil = deferredCommand, let (payload, sequence) = Packet.single(in: bytes), ClientCommand.runsStatement(code: payload[0]),
+            case nil = deferredCommand, let payload = Packet.leadingPayload(in: bytes), Packet.headerBytes + payload.count == bytes.count,
+            ClientCommand.runsStatement(code: payload[0]),
             session.canBeginAtOnce(bytes: payload.count)
         else { return false }
-        replySequence = sequence &+ 1
+        replySequence = bytes[Packet.headerBytes - 1] &+ 1
         mayBeginAtOnce = true
-        handleCommand(ClientCommand(payload: payload, capabilities: replies.capabilities))
+        if let (id, values) = ClientCommand.execution(in: payload) {
+            execute(id, "EXECUTE") { $0.executionValues(values) }
+        } else {
+            handleCommand(ClientCommand(payload: payload, capabilities: replies.capabilities))
+        }
         guard mayBeginAtOnce else { return true }
         mayBeginAtOnce = false
         session.received(isInStep: true)
@@ -210,7 +215,7 @@ final class MySQLFrontEnd: ChannelHandler, FrontEnd {
         case .prepare(let sql): prepare(sql)
         case .execute(let id, _) where mustAwaitPreparation(of: id), .executeBulk(let id, _) where mustAwaitPreparation(of: id):
             deferredCommand = command
-        case .execute(let id, let payload): execute(id, "EXECUTE") { $0.executionValues(payload) }
+        case .execute(let id, let payload): execute(id, "EXECUTE") { payload.withUnsafeBytes($0.executionValues) }
         case .executeBulk(let id, let payload): execute(id, "EXECUTE") { $0.bulkValues(payload) }
         case .sendLongData(let id, let parameter, let bytes):
             guard let statement = statements[id], statement.longDataBytes <= service.environment.packetBytesMax else { return }
@@ -300,8 +305,7 @@ final class MySQLFrontEnd: ChannelHandler, FrontEnd {
                 1105, "HY000", "Parameter of prepared statement which is set through mysql_send_long_data() is longer than 'max_long_data_size' bytes"
             )
         }
-        var values: StatementValues = readValues(statement)
-        values.parsingSettings = statement.prepared?.parsingSettings
+        let values: StatementValues = readValues(statement)
         submit(
             statement.sql, .execution(values),
             ReplyEncoding(kind: .result, statement: statement, hasCursor: statement.hasCursor, isCall: statement.isCall))

@@ -11,7 +11,7 @@ final class MySQLReplies: ReplySink {
     var capabilities: Capabilities = []
     var sessionTracking = SessionTracking()
     /// The encoding of the reply to the first unanswered request.
-    private var encoding: ReplyEncoding?
+    private var encoding: ReplyEncoding? { didSet { hasNoPendingReplies = encoding == nil } }
     /// The encodings for the other unanswered requests, in order.
     private var laterEncodings: Deque<ReplyEncoding> = []
     /// The sequence number of the next packet.
@@ -56,7 +56,7 @@ final class MySQLReplies: ReplySink {
 
     /// Queues the encoding for the next request's reply.
     func expectReply(_ shape: ReplyEncoding) { if hasNoPendingReplies { encoding = shape } else { laterEncodings.append(shape) } }
-    var hasNoPendingReplies: Bool { encoding == nil }
+    private(set) var hasNoPendingReplies: Bool = true
 
     // MARK: Packets
 
@@ -116,12 +116,8 @@ final class MySQLReplies: ReplySink {
     private static let retainedBytesMax: Int = 512
 
     private func sendEOF(warnings: UInt64) {
-        write {
-            PacketWriter.appendHeader(bytes: 5, sequence: &sequence, into: &$0)
-            $0.append(0xfe)
-            $0.append(littleEndian: UInt16(clamping: warnings))
-            $0.append(littleEndian: status.rawValue)
-        }
+        let payload: UInt64 = 0xfe | UInt64(UInt16(clamping: warnings)) << 8 | UInt64(status.rawValue) << 24
+        withUnsafeBytes(of: payload.littleEndian) { send(UnsafeRawBufferPointer(rebasing: $0[..<5])) }
     }
 
     private func sendOK(_ end: ResultEnd, first: UInt8 = 0) {

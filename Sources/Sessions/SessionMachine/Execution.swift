@@ -36,5 +36,5 @@ package enum ExecutionOutcome: Equatable {
     /// The connection to the master broke after the statement was sent, so its effect is unknown.
     case connectionLost
     /// The connection broke after sending a COMMIT or an autocommit write that has an ID. `lostOtherState`: more than the transaction was lost.
-    case commitInDoubt(TransactionID, lostOtherState: Bool, autocommit: LostWrite? = nil)
+    indirect case commitInDoubt(TransactionID, lostOtherState: Bool, autocommit: LostWrite? = nil)
 }

@@ -28,7 +28,7 @@ package struct SessionMachine {
         /// Have the server parse the text without running it, then call `syntaxChecked`.
         case checkSyntax([UInt8])
         /// Run the statement, then call `executionEnded`.
-        case execute(Execution)
+        indirect case execute(Execution)
         /// Find out after this time whether the transaction committed, then call `commitLookedUp`.
         case lookUpCommit(TransactionID, afterMs: Int)
         case adjust(SessionState.ConnectionAdjustment)
@@ -39,7 +39,7 @@ package struct SessionMachine {
         /// The executor has already written the reply.
         case alreadyWritten
         case error(ReplyError)
-        case ok(ResultEnd)
+        indirect case ok(ResultEnd)
         case answerFromNode(NodeQuery)
     }
 
@@ -49,12 +49,12 @@ package struct SessionMachine {
         case awaitingPosition(Statement, Position, ReadFallback, roleChanges: Int)
         /// The second statement is the client's, and the first runs in order to complete it.
         case evaluating(Statement, Execution.Location, Evaluation, for: Statement)
-        case awaitingGTID(Statement, GTIDWait)
+        indirect case awaitingGTID(Statement, GTIDWait)
         case checkingStaleness(Statement)
         case explainingUnavailability(Statement, ReplyError)
         case checkingSyntax(ReplyError)
         case executing(Statement, Execution.Location)
-        case resolvingCommit(Statement, LostCommit)
+        indirect case resolvingCommit(Statement, LostCommit)
         case closed
     }
 

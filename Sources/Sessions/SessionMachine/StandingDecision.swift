@@ -66,17 +66,18 @@ extension Statement {
 
     /// Whether this is one query, row change, BEGIN, COMMIT or ROLLBACK that neither uses nor leaves session state, and needs no check.
     package var isPlain: Bool {
-        guard classification.statementCount == 1, classification.sessionFacts.isEmpty, !classification.hasCompoundStatement,
-            !classification.readsMetadata, !classification.hasReturningClause, classification.determinism.isEmpty, hasPlainForm
+        let kind: Classification = classification
+        guard kind.statementCount == 1, kind.sessionFacts.isEmpty, !kind.hasCompoundStatement, !kind.readsMetadata, !kind.hasReturningClause,
+            !kind.needsDeterminismCheck, hasPlainForm
         else { return false }
-        switch classification.transactionVerb {
-        case .begin?, .commit(chain: false)?, .rollback(chain: false)?: return classification.classes == StatementClasses(.transaction)
+        switch kind.transactionVerb {
+        case .begin?, .commit(chain: false)?, .rollback(chain: false)?: return kind.classes == StatementClasses(.transaction)
         case .commit(chain: true)?, .rollback(chain: true)?, .savepoint?, .rollbackToSavepoint?, .releaseSavepoint?, .setAutocommit?,
             .setCharacteristics?, .xa?:
             return false
         case nil:
-            guard classification.classes.isSubset(of: Self.plainClasses) else { return false }
-            return classification.classes.contains(.write) ? classification.rowChange != nil : !GTIDWait.mayMatch(sql)
+            guard kind.classes.isSubset(of: Self.plainClasses) else { return false }
+            return kind.classes.contains(.write) ? kind.rowChange != nil : !form.isText || !GTIDWait.mayMatch(sql)
         }
     }
 

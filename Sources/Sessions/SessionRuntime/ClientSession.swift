@@ -74,7 +74,9 @@ package final class ClientSession: IterationEndWork {
 
     /// Returns the status flags for a reply. `reported` are those that a database sent with it, if any.
     package func statusFlags(reported: ServerStatus?) -> ServerStatus {
-        inPlace(&scope.state) { $0.adoptedStatusFlags(reported) } ?? scope.state.statusFlags(reported: reported, mode: lexicalMode)
+        if reported != nil, let adopted = inPlace(&scope.state, { $0.adoptedStatusFlags(reported) }) { return adopted }
+        let mode: LexicalMode = lexicalMode
+        return inPlace(&scope.state) { $0.statusFlags(reported: reported, mode: mode) }
     }
 
     /// Makes this a session of the master port.
@@ -175,6 +177,7 @@ package final class ClientSession: IterationEndWork {
         forwardingSlave = slave
         slaveReplies = replies
         scope.replies.clientSink = replies
+        scope.replies.checksRows = false
         scope.state.becameForwarded()
         if version == .frames {
             let frontEnd: ForwardedFrontEnd = ForwardedFrontEnd(channel, self, outputBytesMax: environment.settings.limits.outputBufferBytes)

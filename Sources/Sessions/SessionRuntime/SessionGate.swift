@@ -47,7 +47,7 @@ struct SessionGate {
 
     private func outdatedPreparationError(of statement: Statement) -> ReplyError? {
         guard case .execution(let values) = statement.form, let earlier = values.parsingSettings,
-            inPlace(&scope.replies.parsingTracker, { $0.settings != earlier })
+            earlier !== scope.replies.parsingTracker.settings
         else { return nil }
         return scope.replies.parsingTracker.refusal(of: statement, login: scope.state.loginOptions, defaultSQLMode: environment.defaults.sqlMode)
     }
@@ -68,10 +68,7 @@ struct SessionGate {
             form.isText
             ? sql.withUnsafeBytes { classify($0, mode: mode, prepared: prepared) }
             : environment.classificationCache.classification(sql, mode: mode, prepared: prepared)
-        switch consume result {
-        case .success(let kind): return .success(Statement(sql, kind, form: form))
-        case .failure(let error): return .failure(error)
-        }
+        return result.map { Statement(sql, $0, form: form) }
     }
 
     private func refusal(of reading: ClassificationResult) -> ReplyError? {

@@ -64,7 +64,8 @@ final class StatementDriver {
         } else {
             if scope.state.isForwarded { context.releasedPosition = environment.appliedPosition.releasedPosition }
             context.isThrottling = environment.sharedState.writeGate.isThrottling
-            context.delaysInserts = environment.sharedState.insertDelay.isActive(nowMs: context.nowMs, inTransaction: scope.state.inTransaction)
+            let inTransaction: Bool = inPlace(&scope.state) { $0.inTransaction }
+            context.delaysInserts = environment.sharedState.insertDelay.isActive(nowMs: context.nowMs, inTransaction: inTransaction)
         }
         return context
     }

@@ -10,7 +10,6 @@ import NodeConfig
 import PeerProtocol
 import PeerTransport
 import Replication
-import SessionRuntime
 import StatementGate
 import TLS
 import Telemetry

@@ -13,8 +13,6 @@ import TableChecksums
 import Telemetry
 import Testing
 
-@testable import SessionRuntime
-
 /// The wire and disk formats of each release. `ReleasedInterfaces` in the cluster tier checks what needs a running node.
 @Suite struct ReleasedFormatTests {
     private static let golden = URL(filePath: #filePath).deletingLastPathComponent().appending(path: "Golden")

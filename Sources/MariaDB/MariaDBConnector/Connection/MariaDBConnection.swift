@@ -151,8 +151,29 @@ package final class MariaDBConnection: ChannelHandler {
     // MARK: Replies
 
     package func received(_ bytes: UnsafeRawBufferPointer) {
-        packets.append(bytes)
+        var rest: UnsafeRawBufferPointer = bytes
+        if !isDelivering, packets.isEmpty {
+            isDelivering = true
+            while !rest.isEmpty, !isPaused, isOpen, case let count = deliverLeadingPackets(of: rest), count > 0 {
+                rest = UnsafeRawBufferPointer(rebasing: rest[count...])
+            }
+            isDelivering = false
+            guard !rest.isEmpty else { return requests.removeAnswered() }
+        }
+        packets.append(rest)
         deliverBufferedPackets()
+    }
+
+    /// Delivers the first packet, or a run of rows, without a copy. Returns the number of bytes, which is 0 if the packet is incomplete.
+    private func deliverLeadingPackets(of bytes: UnsafeRawBufferPointer) -> Int {
+        if let format = replyParser.rowFormat, let sink = requests.firstSink, sink.acceptsPieces, let rows = RowPackets(leading: bytes, format) {
+            sink.rows(rows)
+            if sink.isFull { pause() }
+            return rows.bytes.count
+        }
+        guard let payload = Packet.leadingPayload(in: bytes) else { return 0 }
+        process(payload)
+        return Packet.headerBytes + payload.count
     }
 
     /// Delivers buffered packets until a sink pauses. The channel limits how much is buffered at a time.
@@ -161,7 +182,7 @@ package final class MariaDBConnection: ChannelHandler {
         isDelivering = true
         defer { isDelivering = false }
         do throws(PacketError) {
-            while !isPaused, isOpen, !packets.isEmpty, try processNextPacket() {}
+            while !isPaused, isOpen, try processNextPacket() {}
         } catch {
             closeWithError(DatabaseError.malformedReply)
         }
@@ -222,24 +243,29 @@ package final class MariaDBConnection: ChannelHandler {
 
     private func ended(_ end: StatementEnd, _ sink: any ResultSink<DatabaseError>) {
         status = end.status
-        let isAmbiguous = session.isAmbiguous(end.sessionChange)
-        if isAmbiguous { residue.needsReset = true }
-        let gtid = session.statementEnded(end)
-        let hidesTransaction = session.hidesTransaction(in: end.sessionChange)
-        let more = end.status.contains(.moreResults)
+        var result: ResultEnd = ResultEnd(
+            affected: end.affectedRows, insertID: end.insertID, warnings: UInt64(end.warnings), status: end.status, info: end.info,
+            more: end.status.contains(.moreResults))
+        if end.hasSessionChange {
+            record(end.sessionChange, in: &result)
+        } else {
+            session.statementEndedWithoutChange(inTransaction: status.contains(.inTransaction))
+        }
         switch requests.firstKind {
         case .execution(let statement): statement.hasCursor = end.status.contains(.cursorExists)
         case .fetch(let statement): if end.status.contains(.lastRowSent) { statement.hasCursor = false }
         case .query, .preparation, .fieldList: break
         }
-        if !more { finishRequest() }
-        sink.ended(
-            ResultEnd(
-                affected: end.affectedRows, insertID: end.insertID, warnings: UInt64(end.warnings), status: end.status, info: end.info,
-                position: gtid.map { Position($0) },
-                session: hidesTransaction ? end.sessionChange.stateInfoWithoutTransaction : end.sessionChange.rawStateInfo,
-                changedSession: end.sessionChange.hasStateChange && !isAmbiguous, more: more
-            ))
+        if !result.hasMoreResults { finishRequest() }
+        sink.ended(result)
+    }
+
+    private func record(_ change: SessionChange, in result: inout ResultEnd) {
+        let isAmbiguous: Bool = session.isAmbiguous(change)
+        if isAmbiguous { residue.needsReset = true }
+        result.position = session.statementEnded(with: change, inTransaction: status.contains(.inTransaction)).map { Position($0) }
+        result.sessionTrackingData = session.hidesTransaction(in: change) ? change.stateInfoWithoutTransaction : change.rawStateInfo
+        result.hasSessionChanged = change.hasStateChange && !isAmbiguous
     }
 
     private func finishRequest() {

@@ -1,6 +1,7 @@
 import ClusterModel
 import Digests
 import MySQLProtocol
+import SystemIO
 
 /// A statement that a connection has prepared or is preparing.
 final class ServerPreparedStatement {
@@ -29,6 +30,11 @@ struct PreparedStatementCache {
         let collationChangeCount: UInt
         /// The client's statement ID, for a statement that may open a cursor.
         var cursorStatementID: UInt32?
+
+        static func == (one: Key, other: Key) -> Bool {
+            one.sql.hasSameBytes(as: other.sql) && one.database == other.database && one.sqlMode == other.sqlMode && one.charset == other.charset
+                && one.collationChangeCount == other.collationChangeCount && one.cursorStatementID == other.cursorStatementID
+        }
 
         var hash: UInt64 { sql.withUnsafeBytes { Digests.xxh3($0, seed: 0) } }
     }

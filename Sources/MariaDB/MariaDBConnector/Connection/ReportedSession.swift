@@ -45,15 +45,16 @@ package final class ReportedSession {
     }
 
     /// Returns the GTID of what the statement committed, if anything.
-    func statementEnded(_ end: StatementEnd) -> GTID? {
-        if end.status.contains(.sessionChanged) { apply(end.sessionChange) }
-        transactionTracker.replied(end.sessionChange, inTransaction: end.status.contains(.inTransaction))
+    func statementEnded(with change: SessionChange, inTransaction: Bool) -> GTID? {
+        apply(change)
+        transactionTracker.replied(change, inTransaction: inTransaction)
         // MariaDB 11.8 repeats the last GTID when a statement sets a variable such as `timestamp`.
-        guard let gtid = end.sessionChange.gtid, gtid != lastGTID else { return nil }
+        guard let gtid = change.gtid, gtid != lastGTID else { return nil }
         lastGTID = gtid
         return gtid
     }
 
+    func statementEndedWithoutChange(inTransaction: Bool) { transactionTracker.replied(reporting: nil, inTransaction: inTransaction) }
     func statementFailed() { transactionTracker.failed() }
 
     /// A reset leaves the default database unchanged.

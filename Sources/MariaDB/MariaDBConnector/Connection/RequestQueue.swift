@@ -41,7 +41,9 @@ struct RequestQueue {
 
     /// Removes answered requests in batches, because many are answered at once.
     mutating func removeAnswered() {
-        if count == 0 {
+        if count == 0, answeredCount == 1, requests.capacity <= Self.batchSize {
+            requests.removeLast()
+        } else if count == 0 {
             requests.removeAll(keepingCapacity: requests.capacity <= Self.batchSize)
         } else if answeredCount >= Self.batchSize {
             requests.removeSubrange(..<answeredCount)

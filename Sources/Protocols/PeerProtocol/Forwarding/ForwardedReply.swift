@@ -20,7 +20,7 @@ package enum ForwardedReply {
     /// The bytes of `RowPackets`. `ForwardingVersion.text` does not have this part.
     case rows(UnsafeRawBufferPointer)
     case rowPiece(PayloadChunk)
-    case prepared(PreparedStatement)
+    indirect case prepared(PreparedStatement)
     case wantsFile([UInt8])
     case progress([UInt8])
     case ended(ResultEnd)

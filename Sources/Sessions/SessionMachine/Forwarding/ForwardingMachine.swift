@@ -10,7 +10,7 @@ package struct ForwardingMachine {
         case connect
         case send(ForwardingStep)
         /// Send these ahead of the statement that follows. They have no reply.
-        case sendOptions(RunOptions)
+        indirect case sendOptions(RunOptions)
         /// Ask the master to kill the running statement.
         case sendInterrupt
         case disconnect
@@ -81,7 +81,9 @@ package struct ForwardingMachine {
     package private(set) var session = ForwardedState()
     private var connectionPhase = ConnectionPhase.closed
     private var replayProgress = ReplayProgress()
-    private var currentExchange: Exchange?
+    /// It is not optional, because the compiler copies an optional struct to look into it.
+    private var exchange: Exchange = Exchange(steps: [])
+    package private(set) var isIdle: Bool = true
     /// The session state that was lost with a connection, until `SessionState` records the loss.
     private var unrecordedLostPins: PinReasons = []
     /// The details of the last report, until `statementEnded` applies them.
@@ -96,9 +98,8 @@ package struct ForwardingMachine {
     private var acceptsOptions: Bool { masterLevel >= .runOptions }
     /// The state that the client believes it has on the master, including any whose loss it has yet to learn of.
     var believedPins: PinReasons { session.isLossUnreported ? session.pins.union(unrecordedLostPins) : session.pins }
-    package var isIdle: Bool { currentExchange == nil }
     /// Whether the master may be running the client's request.
-    package var isRequestInFlight: Bool { connectionPhase == .open && currentExchange?.steps.first?.isReplyRelayed == true }
+    package var isRequestInFlight: Bool { connectionPhase == .open && exchange.steps.first?.isReplyRelayed == true }
 
     // MARK: Requests
 
@@ -108,49 +109,51 @@ package struct ForwardingMachine {
             session.isLossUnreported = false
             return [.finish(.stateLost)]
         }
-        var exchange: Exchange = Exchange(
+        var new: Exchange = Exchange(
             steps: replayProgress.openingSteps(hasAccount: client.hasAccount), isStatement: true, isIdempotent: execution.isIdempotent,
             commitID: execution.commitID, options: execution.options)
-        replayProgress.appendMissingSteps(to: &exchange.steps, client, session, execution.consistency)
+        replayProgress.appendMissingSteps(to: &new.steps, client, session, execution.consistency)
         if case .commitID(let id)? = execution.precedingSteps.first, masterLevel >= .checkedReplay, !execution.options.isRepetition {
-            exchange.commitID = id
-            exchange.options.commitID = id
+            new.commitID = id
+            new.options.commitID = id
         } else if !execution.precedingSteps.isEmpty {
-            exchange.steps += execution.precedingSteps
+            new.steps += execution.precedingSteps
         }
-        exchange.steps.append(.statement(execution.statement))
-        return beginExchange(exchange)
+        new.steps.append(.statement(execution.statement))
+        return beginExchange(new)
     }
 
     package mutating func sendStatelessRequest(_ step: ForwardingStep, hasAccount: Bool) -> [Action] {
-        var exchange = Exchange(steps: replayProgress.openingSteps(hasAccount: hasAccount) + [step])
+        var new = Exchange(steps: replayProgress.openingSteps(hasAccount: hasAccount) + [step])
         // A replay follows if the transaction did not commit.
-        if case .outcome(_, isForClient: false) = step { exchange.options.pinnedValues = PinnedValues() }
-        return beginExchange(exchange)
+        if case .outcome(_, isForClient: false) = step { new.options.pinnedValues = PinnedValues() }
+        return beginExchange(new)
     }
 
     /// Kills the current request. A request that has not been sent yet is dropped.
     package mutating func interruptRequest() -> [Action] {
-        guard let first = currentExchange?.steps.first else { return [] }
+        guard let first = exchange.steps.first else { return [] }
         if connectionPhase == .open, first.isReplyRelayed { return [.sendInterrupt] }
         // Once the master has the transaction ID, the statement must follow, or the next one would get that ID.
-        if first.belongsToRequest { currentExchange?.isInterrupted = true } else { currentExchange?.steps.removeAll(where: \.belongsToRequest) }
+        if first.belongsToRequest { exchange.isInterrupted = true } else { exchange.steps.removeAll(where: \.belongsToRequest) }
         return []
     }
 
     private mutating func beginExchange(_ new: Exchange) -> [Action] {
-        currentExchange = new
+        exchange = new
+        isIdle = false
         guard connectionPhase == .closed else { return sendNextStep() }
         connectionPhase = .connecting
         return [.connect]
     }
 
     private mutating func sendNextStep() -> [Action] {
-        guard let step = currentExchange?.steps.first else { return finishExchange(.rejected(.interrupted)) }
-        currentExchange?.replyEnd = nil
-        currentExchange?.hasRelayedReply = false
-        let actions: [Action] = step.isReplyRelayed && currentExchange?.isInterrupted == true ? [.send(step), .sendInterrupt] : [.send(step)]
-        guard currentExchange?.options.isEmpty == false, var options = currentExchange?.options else { return actions }
+        guard let step = exchange.steps.first else { return finishExchange(.rejected(.interrupted)) }
+        exchange.replyEnd = nil
+        exchange.hasRelayedReply = false
+        let actions: [Action] = step.isReplyRelayed && exchange.isInterrupted ? [.send(step), .sendInterrupt] : [.send(step)]
+        guard !exchange.options.isEmpty else { return actions }
+        var options: RunOptions = exchange.options
         guard case .statement = step else {
             // The master delays other sessions' inserts during every step of a replay.
             let isAnnounced = options.pinnedValues != nil && acceptsOptions
@@ -158,13 +161,18 @@ package struct ForwardingMachine {
         }
         if masterLevel < .checkedReplay { options.pinnedValues?.insertID = 0 }
         if acceptsOptions { return [.sendOptions(options)] + actions }
-        currentExchange?.options = RunOptions()
+        exchange.options = RunOptions()
         return options.isRepetition || options.pinnedValues != nil ? finishExchange(.rejected(.masterConnectionLost)) : actions
     }
 
     private mutating func finishExchange(_ outcome: ExecutionOutcome) -> [Action] {
-        currentExchange = nil
+        dropExchange()
         return [.finish(outcome)]
+    }
+
+    private mutating func dropExchange() {
+        exchange = Exchange(steps: [])
+        isIdle = true
     }
 
     // MARK: Replies
@@ -176,29 +184,29 @@ package struct ForwardingMachine {
 
     /// Returns nil if no greeting was sent, which is a protocol violation.
     package mutating func greetingAccepted(level: ForwardingLevel = .statements) -> [Action]? {
-        guard case .greeting? = currentExchange?.steps.first else { return nil }
+        guard case .greeting? = exchange.steps.first else { return nil }
         replayProgress.recordSuccess(.greeting)
         masterLevel = level
-        currentExchange?.steps.removeFirst()
+        exchange.steps.removeFirst()
         // A login resets the session on the master, so the identity follows it.
-        let index = if case .login? = currentExchange?.steps.first { 1 } else { 0 }
-        if acceptsOptions { currentExchange?.steps.insert(.identity, at: index) }
+        let index = if case .login? = exchange.steps.first { 1 } else { 0 }
+        if acceptsOptions { exchange.steps.insert(.identity, at: index) }
         return sendNextStep()
     }
 
     /// Decides what to do with one part of a reply. `end` is nil if more parts follow.
     package mutating func replyPartReceived(_ end: ReplyEnd?) -> ReplyDisposition {
         // This is the fast path for result rows.
-        if end == nil, currentExchange?.hasRelayedReply == true { return .relay }
-        guard let step = currentExchange?.steps.first else { return .protocolViolation }
+        if end == nil, exchange.hasRelayedReply { return .relay }
+        guard let step = exchange.steps.first else { return .protocolViolation }
         if case .greeting = step { return .protocolViolation }
-        if let end { currentExchange?.replyEnd = end }
-        guard step.isReplyRelayed, currentExchange?.hidesError == false else { return .discard }
-        currentExchange?.hasRelayedReply = true
+        if let end { exchange.replyEnd = end }
+        guard step.isReplyRelayed, !exchange.hidesError else { return .discard }
+        exchange.hasRelayedReply = true
         return .relay
     }
 
-    package mutating func resultAnnounced(_ result: ResultEnd) { currentExchange?.announcedResult = result }
+    package mutating func resultAnnounced(_ result: ResultEnd) { if !isIdle { exchange.announcedResult = result } }
 
     /// Before a switchover, the master has turned the session's user variables into settings. No request causes this report.
     package mutating func variablesCarried(_ report: MasterSessionReport) {
@@ -217,26 +225,26 @@ package struct ForwardingMachine {
 
     /// Completes a step when the master reports the session's state, as it does after every reply. Returns nil if no reply came first.
     package mutating func sessionStateReported(_ report: MasterSessionReport) -> [Action]? {
-        guard let current = currentExchange, let step = current.steps.first, let end = current.replyEnd else { return nil }
-        if step.isReplyRelayed, current.hidesError, current.isCommitInDoubt { return connectionLost(reason: "the master lost its database") }
-        if current.hidesError, current.isOutcomeIDRefused {
-            currentExchange?.options.outcomeID = nil
+        guard let step = exchange.steps.first, let end = exchange.replyEnd else { return nil }
+        if step.isReplyRelayed, exchange.hidesError, exchange.isCommitInDoubt { return connectionLost(reason: "the master lost its database") }
+        if exchange.hidesError, exchange.isOutcomeIDRefused {
+            exchange.options.outcomeID = nil
             return sendNextStep()
         }
-        if current.hidesError, current.isCommitIDRefused, let id = current.commitID {
-            currentExchange?.commitID = nil
-            currentExchange?.options.commitID = nil
-            currentExchange?.steps.insert(.commitID(id), at: 0)
+        if exchange.hidesError, exchange.isCommitIDRefused, let id = exchange.commitID {
+            exchange.commitID = nil
+            exchange.options.commitID = nil
+            exchange.steps.insert(.commitID(id), at: 0)
             return sendNextStep()
         }
         let pins = report.pins
         // An error from the master's node may mean that the session's database connection there was lost, although this connection is intact.
-        if case .node? = current.error?.code { unrecordedLostPins.formUnion(session.masterOnlyPins.subtracting(pins)) }
+        if case .node? = exchange.error?.code { unrecordedLostPins.formUnion(session.masterOnlyPins.subtracting(pins)) }
         session.pins = pins
         session.lexicalMode = report.lexicalMode
         reportedDetails = report.details
         session.transactionWrites = report.details?.writes ?? (pins.contains(.transaction) ? .unreported : [])
-        if current.error?.code == .node(.connectionLost), pins.isEmpty {
+        if exchange.error?.code == .node(.connectionLost), pins.isEmpty {
             session.diagnosticsLossCount += 1
             replayProgress.databaseStateLost()
             session.isAutocommitOff = false
@@ -244,13 +252,13 @@ package struct ForwardingMachine {
             session.hasMasterOnlySettings = false
         }
         if step.isReplyRelayed {
-            guard current.hasRelayedReply else { return abandonConnection(reason: "the node there is no longer master") }
+            guard exchange.hasRelayedReply else { return abandonConnection(reason: "the node there is no longer master") }
             if case .result(let result) = end, let position = result.position { session.lastWritePosition = max(session.lastWritePosition, position) }
             return finishExchange(Self.outcome(end))
         }
-        currentExchange?.steps.removeFirst()
-        if case .commitID(let id) = step { return commitIDStored(id, error: current.error) }
-        if let error = current.error { return precedingStepRejected(step, error) }
+        exchange.steps.removeFirst()
+        if case .commitID(let id) = step { return commitIDStored(id, error: exchange.error) }
+        if let error = exchange.error { return precedingStepRejected(step, error) }
         if case .outcome = step { return finishExchange(Self.outcome(end)) }
         if case .beginSnapshot(let position) = step, case .result(let result) = end, result.position != position {
             // Another transaction has committed since the client began its snapshot.
@@ -270,7 +278,7 @@ package struct ForwardingMachine {
 
     /// If the ID could not be stored, the COMMIT goes ahead without it, unless the failure ended the transaction.
     private mutating func commitIDStored(_ id: TransactionID, error: ReplyError?) -> [Action] {
-        if error == nil { currentExchange?.commitID = id }
+        if error == nil { exchange.commitID = id }
         // The COMMIT would fail there, and its outcome would then be unknown without need.
         if error?.code == .node(.notMaster) { return abandonConnection(reason: "the node there is no longer master") }
         guard var error, !session.pins.contains(.transaction) else { return sendNextStep() }
@@ -310,8 +318,9 @@ package struct ForwardingMachine {
 
     /// Handles a connection that broke, could not be opened, or was abandoned.
     package mutating func connectionLost(reason: String) -> [Action] {
-        guard let current = currentExchange, isRequestInFlight else {
-            return abandonConnection(reason: currentExchange?.error.map { "the master answered \($0.codeAndMessage)" } ?? reason)
+        let current: Exchange = exchange
+        guard isRequestInFlight else {
+            return abandonConnection(reason: current.error.map { "the master answered \($0.codeAndMessage)" } ?? reason)
         }
         if current.hasRelayedReply, let end = current.replyEnd {
             // The client has the whole reply, but the state that the request left is unknown, so a transaction counts as lost.
@@ -347,8 +356,8 @@ package struct ForwardingMachine {
         unrecordedLostPins = abandonState()
         // The next connection receives this setting, so it is not lost. A later error would otherwise bring it back.
         if !hadState, session.isAutocommitOff { unrecordedLostPins.remove(.autocommitOff) }
-        session.isLossUnreported = hadState && currentExchange?.isStatement != true
-        guard currentExchange != nil else { return [.disconnect] }
+        session.isLossUnreported = hadState && !exchange.isStatement
+        guard !isIdle else { return [.disconnect] }
         return [.disconnect] + finishExchange(hadState ? .stateLost : .masterUnreachable(reason))
     }
 
@@ -398,7 +407,7 @@ package struct ForwardingMachine {
         forgetSettings()
         session.settings = settings
         unrecordedLostPins = []
-        currentExchange = nil
+        dropExchange()
     }
 
     /// Called when the outcome of a lost COMMIT is known. If other state was lost too, the next statement reports that.
@@ -426,8 +435,12 @@ package struct ForwardingMachine {
     ///
     /// - Parameter canCopySettings: whether the local connection can be replaced by one with new settings.
     mutating func statementEnded(_ statement: Statement, succeeded: Bool, canCopySettings: Bool) -> MasterSessionReport.Details? {
-        let kind = statement.classification
         let details = reportedDetails.take()
+        // A plain statement that succeeds can change the session only through a trigger, and the report shows that.
+        if succeeded, statement.isPlain, let details, details.settings.isEmpty, !details.hasUncopiedVariables, details.partialEffects == nil {
+            return details
+        }
+        let kind = statement.classification
         if let details {
             recordMastersSettings(details.settings)
             if details.hasUncopiedVariables || !details.settings.isEmpty && !canCopySettings { session.hasMasterOnlySettings = true }

@@ -8,7 +8,7 @@ package enum ForwardingStep {
     case login
     /// The session's ID, whether it is bound to the master, and its last insert ID.
     case identity
-    case options(LoginOptions, isDriver: Bool)
+    indirect case options(LoginOptions, isDriver: Bool)
     case database([UInt8])
     case setting([UInt8], version: Int)
     case autocommitOff

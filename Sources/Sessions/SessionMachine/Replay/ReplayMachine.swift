@@ -64,7 +64,7 @@ package struct ReplayMachine {
     package init() {}
 
     /// Whether the session's transaction could be replayed now.
-    package var isRecording: Bool { record != nil }
+    package var isRecording: Bool { if case nil = record { false } else { true } }
 
     /// Whether the transaction could be replayed if its master were replaced at this moment.
     package var canSurviveSwitchover: Bool { record != nil && (request == nil || !hasExecuted || isRequestRepeatable) }
@@ -104,10 +104,10 @@ package struct ReplayMachine {
         record = TransactionRecord(checkpoint, masterGeneration: node.masterGeneration)
     }
 
-    package mutating func executionBegan(_ node: NodeConditions) {
+    package mutating func executionBegan(masterGeneration: Int) {
         hasExecuted = true
-        if case .running = phase, record?.entries.isEmpty == true { record?.masterGeneration = node.masterGeneration }
-        if case .replaying(index: 0) = phase { record?.masterGeneration = node.masterGeneration }
+        if case .running = phase, record?.entries.isEmpty == true { record?.masterGeneration = masterGeneration }
+        if case .replaying(index: 0) = phase { record?.masterGeneration = masterGeneration }
     }
 
     /// Returns nil if the reply is complete, and there is nothing else to do.

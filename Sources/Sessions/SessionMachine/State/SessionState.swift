@@ -31,7 +31,15 @@ package struct SessionState {
     package var local = LocalState()
     package var forwarding = ForwardingMachine()
     package internal(set) var transactionIDs = TransactionIDs()
-    package internal(set) var loginOptions = LoginOptions()
+    package internal(set) var loginOptions = LoginOptions() {
+        didSet {
+            loginLexicalMode = loginOptions.sqlMode.map { LexicalMode(sqlMode: $0) }
+            loginCharset = loginOptions.charset.map { ClientCharset(parsing: $0) }
+        }
+    }
+    // These two are derived from `loginOptions`, and cached because every statement needs them.
+    package private(set) var loginLexicalMode: LexicalMode?
+    package private(set) var loginCharset: ClientCharset?
     /// Whether the client uses MariaDB's protocol. Such a client must see no difference between the node and a database server.
     package private(set) var isDriverClient = false
     /// Whether a slave forwards this session to this node. That slave, not this node, then tracks lost state and replays settings.
@@ -426,18 +434,30 @@ package struct SessionState {
                 throw error
             }
         }
-        localExecutionBegan(kind, role: role, applied: applied)
-        return plan
-    }
-
-    package mutating func localExecutionBegan(_ kind: Classification, role: Role, applied: @autoclosure () -> Position) {
         lastRanOnMaster = false
         if snapshotPlacement != .master {
             let isInSnapshot = snapshotPlacement != .undecided && local.inTransaction && !kind.endsTransaction
             snapshotPlacement =
                 role == .slave && kind.sessionFacts.contains(.beginsSnapshot)
-                ? .local(hasRead: false, at: applied()) : isInSnapshot ? .local(hasRead: true, at: applied()) : .undecided
+                ? .local(hasRead: false, at: applied) : isInSnapshot ? .local(hasRead: true, at: applied) : .undecided
         }
+        return plan
+    }
+
+    /// Records that a plain statement is sent by a standing decision, which never applies inside a slave's snapshot.
+    package mutating func plainStatementBegan(with values: PinnedValues) {
+        lastRanOnMaster = false
+        if snapshotPlacement != .master { snapshotPlacement = .undecided }
+        lastPinnedValues = values
+        local.savedRowCount = nil
+    }
+
+    /// Records the success of such a statement, which ran in the connection at `place`.
+    package mutating func plainStatementSucceeded(_ statement: Statement, gtid: GTID?, hasResultSet: Bool, at place: SequenceValues.Place) {
+        if let gtid { local.committed(gtid) }
+        if statement.classification.mayAdvanceSequence { local.sequenceValues.recordPossibleDraw(at: place) }
+        local.recordExecution(statement.classification)
+        recordDiagnostics(of: statement, hasResultSet: hasResultSet)
     }
 
     /// Records the settings that a local statement made, so that the session can continue on another connection or node.

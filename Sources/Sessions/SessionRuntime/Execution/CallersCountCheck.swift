@@ -12,6 +12,7 @@ struct CallersCountCheck {
     static func isNeeded(for statement: LocalStatement, _ scope: SessionScope) -> Bool {
         statement.countsReadByRoutines == nil && statement.statement.mayCallRoutine
             && (statement.options.pinnedValues != nil || statement.transactionIDPlan != nil || mayMissCounts(statement.options, scope))
+            && !(scope.environment.role == .master && scope.environment.hasNoCountReaders())
     }
 
     /// Whether the session's connection may lack a count of its earlier statements.

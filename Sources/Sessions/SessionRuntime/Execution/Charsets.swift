@@ -4,12 +4,6 @@ import StatementGate
 enum Charsets {
     static let resultsVariableName = "character_set_results"
 
-    /// Returns the character set in which the gate parses SQL. An unsupported one gives UTF-8, because the node resets such a session to UTF-8.
-    static func parsingCharset(_ name: String?) -> ClientCharset {
-        let charset = name.map { ClientCharset(name: $0) ?? .unreadable } ?? .utf8
-        return charset == .unreadable ? .utf8 : charset
-    }
-
     /// Returns the name of the connection's client character set if the gate cannot parse SQL in it.
     static func unreadableCharset(of connection: MariaDBConnection) -> String? {
         connection.session.clientCharset.flatMap { (ClientCharset(name: $0) ?? .unreadable) == .unreadable ? $0 : nil }
@@ -36,7 +30,7 @@ struct LexicalModeCache {
             charset = reported.clientCharset
             // The server reports only the variables that the session has changed.
             mode = sqlMode.map { LexicalMode(sqlMode: $0) } ?? (charset == nil ? nil : defaultMode())
-            mode?.charset = Charsets.parsingCharset(charset)
+            mode?.charset = ClientCharset(parsing: charset)
         }
         return mode ?? defaultMode()
     }

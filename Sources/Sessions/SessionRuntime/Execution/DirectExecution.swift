@@ -14,7 +14,8 @@ import StatementGate
 /// It concludes only a success that changes nothing but the transaction. For any other reply, and for any event that needs to know about
 /// the running statement, `handOver` builds the state that the general path would have by then. The object then only relays the reply.
 final class DirectExecution: ResultSink {
-    private struct Run {
+    /// These are classes, because the compiler copies an optional struct to test it.
+    private final class Run {
         let statement: Statement
         let number: UInt64
         let options: RunOptions
@@ -23,12 +24,29 @@ final class DirectExecution: ResultSink {
         let variablesBefore: [String: String]
         let sqlModeBefore: String?
         let changeCountBefore: UInt
+
+        init(_ statement: Statement, number: UInt64, _ options: RunOptions, on connection: MariaDBConnection, probe: InsertIDProbe?) {
+            self.statement = statement
+            self.number = number
+            self.options = options
+            self.connection = connection
+            self.probe = probe
+            variablesBefore = connection.session.variables
+            sqlModeBefore = connection.session.sqlMode
+            changeCountBefore = connection.session.changeCount
+        }
     }
 
-    private struct GeneralPath {
+    private final class GeneralPath {
         let statement: LocalStatement
         let lease: ConnectionLease
         let stream: ReplyStream
+
+        init(statement: LocalStatement, lease: ConnectionLease, stream: ReplyStream) {
+            self.statement = statement
+            self.lease = lease
+            self.stream = stream
+        }
     }
 
     let acceptsPieces: Bool = true
@@ -63,12 +81,9 @@ final class DirectExecution: ResultSink {
         guard options.commitID == nil || commitSQL != nil else { return false }
         driver.executionWillBegin(statement)
         connections.useHeldConnection()
-        recordBeginning(statement, on: connection)
+        recordBeginning(on: connection)
         let probe: InsertIDProbe? = connections.makeInsertIDProbe(for: statement)
-        run = Run(
-            statement: statement, number: number, options: options, connection: connection, probe: probe,
-            variablesBefore: connection.session.variables, sqlModeBefore: connection.session.sqlMode,
-            changeCountBefore: connection.session.changeCount)
+        run = Run(statement, number: number, options, on: connection, probe: probe)
         isInResultSet = false
         pendingCommitID = options.commitID
         if commitCheckTimer == nil, statement.classification.mayCommit { scheduleCommitCheck() }
@@ -99,16 +114,12 @@ final class DirectExecution: ResultSink {
         return Array(OutcomeTable.insertSQL(id, nowMs: clock.uptimeMs(nowMs: EventLoop.nowMs())).utf8) + [UInt8(ascii: ";")] + statement.sql
     }
 
-    private func recordBeginning(_ statement: Statement, on connection: MariaDBConnection) {
+    private func recordBeginning(on connection: MariaDBConnection) {
         let role: Role = environment.role
         let pinsTime: Bool = role == .master && environment.conditions.replaysTransactions && (connection.inTransaction || !connection.autocommit)
         let values: PinnedValues = pinsTime ? PinnedValues(unixTimeMicroseconds: WallClock.unixTimeMicroseconds()) : PinnedValues()
         if role == .slave { environment.sharedState.hasRecentReaders.set(true) }
-        inPlace(&scope.state) { [applied = environment.appliedPosition] state in
-            state.localExecutionBegan(statement.classification, role: role, applied: applied.value)
-            state.valuesPinned(values)
-            _ = state.local.takeSavedRowCount()
-        }
+        scope.state.plainStatementBegan(with: values)
     }
 
     private func scheduleCommitCheck() {
@@ -205,7 +216,9 @@ final class DirectExecution: ResultSink {
         if run.statement.classification.rowChange == .insert { connections.expectsInsertID = end.insertID != 0 }
         if let probe = run.probe {
             guard probe.record(affectedRows: end.affectedRows, in: scope, connection) else { return false }
-        } else if StateReader.mayHaveChangedInsertID(run.statement, reported: end.insertID, from: scope.localState.lastInsertID) {
+        } else if end.insertID != 0 || run.statement.classification.isWrite,
+            StateReader.mayHaveChangedInsertID(run.statement, reported: end.insertID, from: scope.localState.lastInsertID)
+        {
             return false
         }
         guard let position = end.position, let gtid = position.gtid else { return !scope.mustQueryReadPosition }
@@ -216,11 +229,6 @@ final class DirectExecution: ResultSink {
     private func recordSuccess(of statement: Statement, on connection: MariaDBConnection, gtid: GTID?) {
         if connection.transaction != nil { environment.outcomes.transactionEnded(on: connection, gtid) }
         if !statement.classification.isPlainRead { connection.residue.insertIDMayHaveChanged() }
-        inPlace(&scope.state) { [isInResultSet] state in
-            if let gtid { state.local.committed(gtid) }
-            if statement.classification.mayAdvanceSequence { state.local.sequenceValues.recordPossibleDraw(at: connection.sequencePlace) }
-            state.local.recordExecution(statement.classification)
-            state.recordDiagnostics(of: statement, hasResultSet: isInResultSet)
-        }
+        scope.state.plainStatementSucceeded(statement, gtid: gtid, hasResultSet: isInResultSet, at: connection.sequencePlace)
     }
 }

@@ -72,7 +72,10 @@ final class LocalExecutor: StatementExecutor {
     }
 
     func run(_ statement: LocalStatement) {
-        if !statement.classification.sessionFacts.contains(.readsDiagnostics) { connection.releaseDiagnosticsConnection() }
+        // The pool would return the same connection for a write.
+        let keepsConnection: Bool =
+            scope.state.isDriverClient && statement.statement.isPlain && statement.statement.classification.isWrite && readyConnection != nil
+        if !keepsConnection, !statement.classification.sessionFacts.contains(.readsDiagnostics) { connection.releaseDiagnosticsConnection() }
         // The node has no privileged accounts in an external database. Pending settings must first be replayed on the session's own connection.
         if scope.identity.account == nil, scope.localState.settingsToReplay == nil, environment.settings.database.mode == .private {
             if privilegedConnections == nil, statement.classification.adminScope != nil {

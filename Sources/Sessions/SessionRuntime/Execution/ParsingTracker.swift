@@ -32,7 +32,7 @@ struct ParsingTracker {
         let mayRunRoutine: Bool = kind.sessionFacts.contains(.callsRoutine) || kind.hasCompoundStatement || kind.classes.contains(.opaque)
         let mayBeTemporary: Bool = kind.sessionFacts.contains(.setsForStatement) || end.hasMoreResults && mayRunRoutine
         let assignsLiterals: Bool = kind.assignments.isConstant && kind.statementCount == 1 && !mayRunRoutine
-        settings.record(change, literalSQL: assignsLiterals ? statement.sql : nil, mayBeTemporary: mayBeTemporary)
+        settings = settings.recording(change, literalSQL: assignsLiterals ? statement.sql : nil, mayBeTemporary: mayBeTemporary)
     }
 
     /// Returns an error if the statement was prepared under settings that may give it another meaning. A SET of literals is exempt,

@@ -55,8 +55,8 @@ final class SessionConnection {
     }
 
     private var defaultLexicalMode: LexicalMode {
-        var mode = scope.state.loginOptions.sqlMode.map { LexicalMode(sqlMode: $0) } ?? environment.lexicalMode
-        if let charset = scope.state.loginOptions.charset { mode.charset = Charsets.parsingCharset(charset) }
+        var mode = scope.state.loginLexicalMode ?? environment.lexicalMode
+        if let charset = scope.state.loginCharset { mode.charset = charset }
         return mode
     }
 

@@ -38,8 +38,8 @@ struct StatementRunner {
         }
         guard environment.role == .master else { return prepareBinlogAndExecute(statement, lease) }
         if let text = statement.classification.dynamicText { return resolveDynamicSQL(text, statement, lease) }
-        guard statement.classification.determinism.engineInsertionOffset != nil || !statement.classification.determinism.tablePreconditions.isEmpty
-        else {
+        let determinism: Determinism? = statement.classification.needsDeterminismCheck ? statement.classification.determinism : nil
+        guard let determinism, determinism.engineInsertionOffset != nil || !determinism.tablePreconditions.isEmpty else {
             let facts = statement.classification.sessionFacts
             if facts.contains(.callsRoutine) { return call(statement, lease) }
             return facts.contains(.callsFunction) ? callFunctions(statement, lease) : substituteAndExecute(statement, lease)
@@ -47,7 +47,7 @@ struct StatementRunner {
         let preflight = DDLPreflight(environment: environment, lease: lease, pins: scope.localPins)
         var named = statement
         named.statement = preflight.addingEngineClause(statement.statement)
-        preflight.check(statement.classification.determinism.tablePreconditions) { [named] verdict in
+        preflight.check(determinism.tablePreconditions) { [named] verdict in
             switch verdict {
             case .allowed: execute(named, lease)
             case .allowedUnderLock:

@@ -56,10 +56,18 @@ final class ForwardedConnection: ChannelHandler, FileReceiver {
     }
 
     func received(_ bytes: UnsafeRawBufferPointer) {
-        packetReader.append(consumeGreeting(bytes))
+        var rest: UnsafeRawBufferPointer = consumeGreeting(bytes)
+        if packetReader.isEmpty {
+            while channel.isOpen, let payload = Packet.leadingPayload(in: rest) {
+                guard deliverReplyPart(payload) else { return reportMalformedReply() }
+                rest = UnsafeRawBufferPointer(rebasing: rest[(Packet.headerBytes + payload.count)...])
+            }
+        }
+        guard !rest.isEmpty else { return }
+        packetReader.append(rest)
         do throws(PacketError) {
             var isWellFormed: Bool = true
-            while channel.isOpen, !packetReader.isEmpty, try packetReader.deliverNext({ isWellFormed = deliverReplyPart($0) }) {
+            while channel.isOpen, try packetReader.deliverNext({ isWellFormed = deliverReplyPart($0) }) {
                 if !isWellFormed { return reportMalformedReply() }
             }
         } catch {

@@ -27,26 +27,27 @@ final class ForwardedFrontEnd: ChannelHandler, FrontEnd {
     func received(_ bytes: UnsafeRawBufferPointer) {
         guard !hasFailed else { return }
         let isInStep: Bool = reader.isEmpty && decodedRequest == nil
-        reader.append(bytes)
-        if isInStep, session.canBeginAtOnce(bytes: bytes.count), beginLoneStatement() { return }
+        var rest: UnsafeRawBufferPointer = bytes
+        if isInStep, session.canBeginAtOnce(bytes: bytes.count), beginLoneStatement(&rest) { return }
+        reader.append(rest)
         session.received(isInStep: isInStep)
     }
 
-    /// Handles the usual case without queueing: the input is one statement, with or without its options.
-    private func beginLoneStatement() -> Bool {
-        reader.payloadBytesMax = Packet.payloadBytesMax
-        var request: ForwardedRequest?
-        while true {
-            guard (try? reader.deliverNext { request = ForwardedRequest($0) }) == true else { return false }
-            guard case .runOptions(let options)? = request else { break }
-            session.setNextOptions(options)
+    /// Handles the usual case without buffering: the input is one statement, with or without its options. Removes what it has decoded.
+    private func beginLoneStatement(_ bytes: inout UnsafeRawBufferPointer) -> Bool {
+        while let frame = Packet.leadingPayload(in: bytes) {
+            bytes = UnsafeRawBufferPointer(rebasing: bytes[(Packet.headerBytes + frame.count)...])
+            switch ForwardedRequest(frame) {
+            case .runOptions(let options)?: session.setNextOptions(options)
+            case .statement(let sql, let form)? where bytes.isEmpty:
+                session.beginAtOnce(sql, form)
+                return true
+            case let request:
+                decodedRequest = session.accept(request)
+                return false
+            }
         }
-        guard case .statement(let sql, let form)? = request, reader.isEmpty else {
-            decodedRequest = session.accept(request)
-            return false
-        }
-        session.beginAtOnce(sql, form)
-        return true
+        return false
     }
 
     func inputEnded() {

@@ -23,8 +23,11 @@ final class MeasuredReplies: ReplySink {
     /// Set while the node runs a query for itself, whose result the client does not receive.
     private var capture: (row: [String?], isBinary: Bool)?
 
-    /// Set while the session's transaction is recorded or replayed.
-    var summary: ReplySummary?
+    /// Whether the session's transaction is recorded or replayed.
+    private(set) var isSummarizing: Bool = false
+    private var summary: ReplySummary = ReplySummary()
+    /// The master never replays a forwarded session, so it needs no checksum of its rows.
+    var checksRows: Bool = true
     /// Whether the current statement is a replay, whose reply the client has already.
     var isMuted = false
     /// Whether the last reply was an error or had warnings.
@@ -89,16 +92,27 @@ final class MeasuredReplies: ReplySink {
         AuditLog.slowQueryLog.addEvent("slow statement", details)
     }
 
+    func beginSummary() {
+        summary = ReplySummary()
+        isSummarizing = true
+    }
+
+    /// Ends the summary. It is empty if none was begun.
+    func takeSummary() -> ReplySummary {
+        defer { isSummarizing = false }
+        return isSummarizing ? summary : ReplySummary()
+    }
+
     /// Adds a part of the reply to `summary`. Returns whether the part goes to the client.
     private func summarize(_ bytes: UnsafeRawBufferPointer) -> Bool {
-        guard let checksum = summary?.checksum else { return true }
-        summary?.checksum = Digests.xxh3(bytes, seed: checksum)
-        summary?.hasReachedClient = !isMuted
+        guard isSummarizing else { return true }
+        summary.checksum = Digests.xxh3(bytes, seed: summary.checksum)
+        summary.hasReachedClient = !isMuted
         return !isMuted
     }
 
     private func summarize(_ kind: UInt64, _ first: UInt64, _ second: UInt64 = 0) -> Bool {
-        summary == nil || withUnsafeBytes(of: (kind, first, second)) { summarize($0) }
+        !isSummarizing || withUnsafeBytes(of: (kind, first, second)) { summarize($0) }
     }
 
     // MARK: ReplySink
@@ -106,7 +120,7 @@ final class MeasuredReplies: ReplySink {
     func columns(_ columns: [ColumnDefinition]) {
         guard capture == nil else { return }
         hasResultSet = true
-        if summary != nil { for column in columns { column.name.withUnsafeBytes { _ = summarize($0) } } }
+        if isSummarizing { for column in columns { column.name.withUnsafeBytes { _ = summarize($0) } } }
         guard summarize(1, UInt64(columns.count)) else { return }
         endpointFilter?.columns = columns
         clientSink.columns(columns)
@@ -127,17 +141,18 @@ final class MeasuredReplies: ReplySink {
 
     func rows(_ rows: RowPackets) {
         guard capture == nil, endpointFilter == nil, !isMuted else { return rows.forEach { row(ResultRow(payload: $0)) } }
-        if var checksum = summary?.checksum {
+        if isSummarizing, checksRows {
+            var checksum: UInt64 = summary.checksum
             rows.forEach { checksum = Digests.xxh3($0, seed: checksum) }
-            summary?.checksum = checksum
-            summary?.hasReachedClient = true
+            summary.checksum = checksum
         }
+        summary.hasReachedClient = true
         currentRun.rowCount &+= rows.count
         clientSink.rows(rows)
     }
 
     func piece(_ piece: PayloadChunk) {
-        summary?.isIncomplete = true
+        summary.isIncomplete = true
         guard capture == nil, !isMuted else { return }
         if piece.isFirst { currentRun.rowCount &+= 1 }
         clientSink.piece(piece)
@@ -146,21 +161,21 @@ final class MeasuredReplies: ReplySink {
     func ended(_ end: ResultEnd) {
         parsingTracker.resultEnded(end)
         guard capture == nil else { return }
-        if end.insertID != 0 { summary?.insertID = end.insertID }
+        if end.insertID != 0 { summary.insertID = end.insertID }
         hadConditions = end.warningCount > 0
         // The message of an UPDATE has the number of matched rows.
-        if summary != nil { end.infoMessage.withUnsafeBytes { _ = summarize($0) } }
+        if isSummarizing { end.infoMessage.withUnsafeBytes { _ = summarize($0) } }
         guard summarize(2 + end.warningCount << 8, end.affectedRows, end.insertID) else { return }
         currentRun.rowCount &+= Int(exactly: end.affectedRows) ?? 0
         clientSink.ended(end)
     }
 
     func failed(_ error: ReplyError) {
-        if error.code == .node(.connectionLost), summary?.hasReachedClient == false {
-            summary?.heldError = error
+        if error.code == .node(.connectionLost), isSummarizing, !summary.hasReachedClient {
+            summary.heldError = error
             return
         }
-        summary?.error = error
+        summary.error = error
         hadConditions = true
         error.message.withUnsafeBytes { _ = summarize($0) }
         let number: UInt64 = if case .database(let number) = error.code { UInt64(number) } else { 0 }

@@ -29,14 +29,14 @@ final class TransactionReplayer {
     func classified(_ statement: Statement?, mode: LexicalMode) {
         guard scope.state.isDriverClient else { return }
         if let statement { inPlace(&scope.state) { machine.classified(statement, $0, mode: mode, environment.conditions) } }
-        if inPlace(&machine, { $0.isRecording }), scope.replies.summary == nil { scope.replies.summary = ReplySummary() }
+        if inPlace(&machine, { $0.isRecording }), !scope.replies.isSummarizing { scope.replies.beginSummary() }
     }
 
-    func executionBegan() { machine.executionBegan(environment.conditions) }
+    func executionBegan() { machine.executionBegan(masterGeneration: environment.conditions.masterGeneration) }
 
     /// Returns true if the statement's reply is complete. Otherwise the replayer answers the request later.
     func statementEnded() -> Bool {
-        let summary = scope.replies.summary.take() ?? ReplySummary()
+        let summary = scope.replies.takeSummary()
         scope.replies.isMuted = false
         let actions = inPlace(&scope.state) {
             machine.statementEnded(summary, $0.lastPinnedValues, $0, environment.conditions, nowMs: EventLoop.nowMs())
@@ -59,7 +59,7 @@ final class TransactionReplayer {
     func reset() {
         machine.sessionEnded()
         environment.loop.cancel(timer.take())
-        scope.replies.summary = nil
+        _ = scope.replies.takeSummary()
         scope.replies.isMuted = false
     }
 
@@ -76,7 +76,7 @@ final class TransactionReplayer {
             perform(after: milliseconds) { $0.machine.delayEnded($0.environment.conditions, nowMs: EventLoop.nowMs()) }
         case .rewind(let checkpoint): driver.apply(scope.state.rewind(to: checkpoint, environment.conditions))
         case .replay(let entry):
-            scope.replies.summary = ReplySummary()
+            scope.replies.beginSummary()
             scope.replies.isMuted = true
             driver.submit(entry.sql, entry.form, number: 0, RunOptions(pinnedValues: entry.values, isRepetition: !entry.isConfirmed))
         case .resume(let request, let isRepetition):

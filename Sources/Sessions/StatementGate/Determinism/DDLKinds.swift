@@ -1,8 +1,8 @@
 /// Kinds of statement that replicate as SQL text, so that slaves re-execute them. They are grouped by the settings that can affect the result.
-package struct DDLKinds: OptionSet, Hashable, Sendable {
-    package let rawValue: UInt16
+@usableFromInline package struct DDLKinds: OptionSet, Hashable, Sendable {
+    @usableFromInline package let rawValue: UInt16
 
-    package init(rawValue: UInt16) { self.rawValue = rawValue }
+    @inlinable package init(rawValue: UInt16) { self.rawValue = rawValue }
 
     /// CREATE TABLE or SEQUENCE that uses the session's default engine.
     package static let createWithoutEngine = DDLKinds(rawValue: 1 << 0)

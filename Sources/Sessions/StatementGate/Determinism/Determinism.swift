@@ -11,12 +11,6 @@ package struct Determinism: Sendable, Equatable {
     package internal(set) var engineInsertionOffset: Int?
 
     package init() {}
-
-    /// Whether the analysis has found nothing to refuse, check or rewrite.
-    package var isEmpty: Bool {
-        ddlKinds.isEmpty && nondeterminismReasons.isEmpty && settings.isEmpty && tablePreconditions.isEmpty && engineInsertionOffset == nil
-    }
-
     init(looks: [TablePrecondition]) { self.tablePreconditions = looks }
 
     package struct Setting: Sendable, Hashable {

@@ -13,7 +13,7 @@ package struct SessionOverrides: Sendable, Hashable {
 
 /// Returns a refusal if static analysis shows that the text could give different results on different nodes.
 func refusal(of classification: Classification, _ session: @autoclosure () -> SessionOverrides, _ values: ServerVariableDefaults) -> Refusal? {
-    guard !classification.determinism.isEmpty else { return nil }
+    guard classification.needsDeterminismCheck else { return nil }
     var determinism = classification.determinism
     // The master resolves this text, and checks the result before it runs.
     if classification.dynamicText != nil { determinism.ddlKinds.remove(.callOrDynamicSQL) }

@@ -59,3 +59,11 @@ package enum ClientCharset: UInt8, Hashable, Sendable, CaseIterable {
         }
     }
 }
+
+extension ClientCharset {
+    /// The character set in which the gate parses SQL. An unsupported one gives UTF-8, because the node resets such a session to UTF-8.
+    package init(parsing name: String?) {
+        let charset: ClientCharset = name.map { ClientCharset(name: $0) ?? .unreadable } ?? .utf8
+        self = charset == .unreadable ? .utf8 : charset
+    }
+}

@@ -6,9 +6,15 @@ package struct Classification: Sendable, Equatable {
     /// The last transaction control statement in the text.
     package var transactionVerb: TransactionVerb?
     /// The unquoted database name of the last USE in the text.
-    package var database: [UInt8]?
+    package var database: [UInt8]? {
+        get { details.isEmpty ? nil : details.values.database }
+        _modify { yield &details.values.database }
+    }
     /// The PREPARE and DEALLOCATE statements in the text, in order.
-    package var preparations: [Preparation] = []
+    package var preparations: [Preparation] {
+        get { details.isEmpty ? [] : details.values.preparations }
+        _modify { yield &details.values.preparations }
+    }
     /// The number of top-level statements.
     package var statementCount = 0
     /// Whether the text runs a compound statement, such as BEGIN NOT ATOMIC … END.
@@ -19,13 +25,19 @@ package struct Classification: Sendable, Equatable {
     package internal(set) var adminScope: AdminScope?
 
     /// For a DROP TABLE, the byte range from the first table name to the end of the text.
-    var dropTargetRange: Range<Int>?
+    var dropTargetRange: Range<Int>? {
+        get { details.isEmpty ? nil : details.values.dropTargetRange }
+        _modify { yield &details.values.dropTargetRange }
+    }
 
     /// The byte range of the table names if the text is a single DROP TABLE, which may refer to temporary tables.
     package var droppedTablesRange: Range<Int>? { statementCount == 1 && classes == StatementClasses(.drop) ? dropTargetRange : nil }
 
     /// The byte range of `[QUERY | CONNECTION] number` after KILL [HARD | SOFT]. The range is empty if the target is not a number.
-    var killArgumentRange: Range<Int>?
+    var killArgumentRange: Range<Int>? {
+        get { details.isEmpty ? nil : details.values.killArgumentRange }
+        _modify { yield &details.values.killArgumentRange }
+    }
 
     package var isKill: Bool { killArgumentRange != nil }
 
@@ -64,11 +76,20 @@ package struct Classification: Sendable, Equatable {
     }
 
     /// The location of dynamic SQL whose text is not a literal. Nil in stored programs, compound statements and multi-statement texts.
-    package internal(set) var dynamicText: DynamicText?
+    package internal(set) var dynamicText: DynamicText? {
+        get { details.isEmpty ? nil : details.values.dynamicText }
+        _modify { yield &details.values.dynamicText }
+    }
     /// The earlier values that the text of dynamic SQL reads, if it is known and reads any.
-    var dynamicReads: EarlierValues?
+    var dynamicReads: EarlierValues? {
+        get { details.isEmpty ? nil : details.values.dynamicReads }
+        _modify { yield &details.values.dynamicReads }
+    }
     /// The sequences whose last value any dynamic SQL of the text reads. It is nil if they are unknown.
-    var dynamicSequences: [EarlierValues.Sequence]? = []
+    var dynamicSequences: [EarlierValues.Sequence]? {
+        get { details.isEmpty ? [] : details.values.dynamicSequences }
+        _modify { yield &details.values.dynamicSequences }
+    }
 
     package struct DynamicText: Sendable, Hashable {
         /// The offset of the statement, after the FOR of any SET STATEMENT.
@@ -78,7 +99,10 @@ package struct Classification: Sendable, Equatable {
     }
 
     /// The offsets of variable names assigned as `@@name`. The server's session tracking reports `@@SESSION.name` assignments, but not these.
-    var unscopedVariableOffsets: [Int] = []
+    var unscopedVariableOffsets: [Int] {
+        get { details.isEmpty ? [] : details.values.unscopedVariableOffsets }
+        _modify { yield &details.values.unscopedVariableOffsets }
+    }
 
     /// Returns the text with `@@name` assignments rewritten to `@@SESSION.name`, so that the server reports them; nil if there are none.
     package func withExplicitSessionScope(_ sql: [UInt8]) -> [UInt8]? {
@@ -89,16 +113,28 @@ package struct Classification: Sendable, Equatable {
     }
 
     /// The references to variables such as `@@socket`, outside of dynamic SQL.
-    var endpointReferences: [EndpointVariables.Reference] = []
+    var endpointReferences: [EndpointVariables.Reference] {
+        get { details.isEmpty ? [] : details.values.endpointReferences }
+        _modify { yield &details.values.endpointReferences }
+    }
     package var refersToEndpoints: Bool { !endpointReferences.isEmpty }
 
     /// Whether the text has an unscoped variable, a definer or a reference to an endpoint.
-    package var mayNeedRewriting: Bool { !unscopedVariableOffsets.isEmpty || namesDefiner || refersToEndpoints }
+    package var mayNeedRewriting: Bool { namesDefiner || !details.isEmpty && (!unscopedVariableOffsets.isEmpty || refersToEndpoints) }
 
-    package internal(set) var assignments = VariableAssignments()
+    /// Whether the determinism analysis has found anything to refuse, check or rewrite.
+    package var needsDeterminismCheck: Bool { !details.isEmpty && determinism != Determinism() }
+
+    package internal(set) var assignments: VariableAssignments {
+        get { details.isEmpty ? VariableAssignments() : details.values.assignments }
+        _modify { yield &details.values.assignments }
+    }
 
     /// The global variables that the text assigns, in order, if it is certain that they run.
-    package internal(set) var globalAssignments: [GlobalAssignment] = []
+    package internal(set) var globalAssignments: [GlobalAssignment] {
+        get { details.isEmpty ? [] : details.values.globalAssignments }
+        _modify { yield &details.values.globalAssignments }
+    }
     /// Whether the text may create, alter or drop an event.
     package internal(set) var changesEvents = false
     /// Whether the text is a SHOW or an EXPLAIN, or names `information_schema` or a binlog variable. See `MetadataTopics`.
@@ -106,7 +142,10 @@ package struct Classification: Sendable, Equatable {
     /// Whether the text has a DEFINER clause.
     package internal(set) var namesDefiner = false
     /// The byte ranges of `root@localhost` in DEFINER clauses, outside of dynamic SQL.
-    var rootDefinerRanges: [Range<Int>] = []
+    var rootDefinerRanges: [Range<Int>] {
+        get { details.isEmpty ? [] : details.values.rootDefinerRanges }
+        _modify { yield &details.values.rootDefinerRanges }
+    }
 
     /// Returns the text with CURRENT_USER as the definer in place of `root@localhost`, or nil if it has no such clause.
     package func replacingRootDefiner(_ sql: [UInt8]) -> [UInt8]? {
@@ -117,14 +156,22 @@ package struct Classification: Sendable, Equatable {
     }
 
     /// The names of the user variables that the text reads, at most `userVariablesMax`.
-    package internal(set) var userVariables: [[UInt8]] = []
+    package internal(set) var userVariables: [[UInt8]] {
+        get { details.isEmpty ? [] : details.values.userVariables }
+        _modify { yield &details.values.userVariables }
+    }
     static let userVariablesMax = 100
 
     /// The determinism analysis of the statements that other nodes re-execute.
-    package internal(set) var determinism = Determinism()
+    package internal(set) var determinism: Determinism {
+        get { details.isEmpty ? Determinism() : details.values.determinism }
+        _modify { yield &details.values.determinism }
+    }
 
     /// A hash of the tokens that treats all literals alike, so texts that differ only in their values have the same hash.
     package internal(set) var shapeHash: UInt64 = 0xcbf2_9ce4_8422_2325
+
+    private var details: DetailsBox = DetailsBox()
 
     package init() {}
 
@@ -150,5 +197,43 @@ package struct Classification: Sendable, Equatable {
 
         /// The classification of the prepared statement, or nil for a DEALLOCATE.
         package var statement: Classification? { boxedStatement.first }
+    }
+}
+
+extension Classification {
+    /// The properties that few statements have.
+    private struct Details: Equatable {
+        var database: [UInt8]?
+        var preparations: [Preparation] = []
+        var dropTargetRange: Range<Int>?
+        var killArgumentRange: Range<Int>?
+        var dynamicText: DynamicText?
+        var dynamicReads: EarlierValues?
+        var dynamicSequences: [EarlierValues.Sequence]? = []
+        var unscopedVariableOffsets: [Int] = []
+        var endpointReferences: [EndpointVariables.Reference] = []
+        var assignments: VariableAssignments = VariableAssignments()
+        var globalAssignments: [GlobalAssignment] = []
+        var rootDefinerRanges: [Range<Int>] = []
+        var userVariables: [[UInt8]] = []
+        var determinism: Determinism = Determinism()
+    }
+
+    /// Keeps the details behind one reference, because every statement's classification is copied many times.
+    private struct DetailsBox: Equatable {
+        private var storage: [Details] = []
+
+        /// If this is true, all details have their defaults.
+        var isEmpty: Bool { storage.isEmpty }
+
+        var values: Details {
+            get { storage.first ?? Details() }
+            _modify {
+                if storage.isEmpty { storage.append(Details()) }
+                yield &storage[0]
+            }
+        }
+
+        static func == (one: DetailsBox, other: DetailsBox) -> Bool { one.values == other.values }
     }
 }

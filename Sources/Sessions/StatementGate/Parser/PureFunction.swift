@@ -2,7 +2,7 @@
 enum PureFunction {
     static func contains(_ name: UnsafeRawBufferPointer) -> Bool {
         guard name.count <= nameLengthMax else { return false }
-        return names.contains(String(decoding: name.lazy.map(lowercased), as: UTF8.self))
+        return names.contains(String(decoding: name.map(lowercased), as: UTF8.self))
     }
 
     static func contains(_ name: String) -> Bool { names.contains(name) }

@@ -1,8 +1,8 @@
 /// The parts of the server's metadata that a statement reads, among those that can differ between a slave and its master.
-package struct MetadataTopics: OptionSet, Sendable {
-    package let rawValue: UInt8
+@usableFromInline package struct MetadataTopics: OptionSet, Sendable {
+    @usableFromInline package let rawValue: UInt8
 
-    package init(rawValue: UInt8) { self.rawValue = rawValue }
+    @inlinable package init(rawValue: UInt8) { self.rawValue = rawValue }
 
     /// A slave shows every scheduled event as disabled.
     package static let events: MetadataTopics = MetadataTopics(rawValue: 1 << 0)

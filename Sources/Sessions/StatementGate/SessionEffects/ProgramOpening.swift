@@ -1,7 +1,7 @@
 /// A connection keeps these counts of its earlier statements. The raw values are part of the forwarding protocol.
-package struct EarlierCounts: OptionSet, Hashable, Sendable {
-    package let rawValue: UInt8
-    package init(rawValue: UInt8) { self.rawValue = rawValue }
+@usableFromInline package struct EarlierCounts: OptionSet, Hashable, Sendable {
+    @usableFromInline package let rawValue: UInt8
+    @inlinable package init(rawValue: UInt8) { self.rawValue = rawValue }
 
     package static let foundRows: EarlierCounts = EarlierCounts(rawValue: 1)
     package static let rowCount: EarlierCounts = EarlierCounts(rawValue: 2)

@@ -25,7 +25,7 @@ import Testing
             machine.statementReceived(ReplayMachine.Request(bytes, .text, number: 7), hasID: false)
             let kind = (try? bytes.withUnsafeBytes { classify($0, mode: .standard, prepared: PreparedStatements()) }.get()) ?? Classification()
             machine.classified(Statement(bytes, kind), session.machine.state, mode: .standard, session.node)
-            machine.executionBegan(session.node)
+            machine.executionBegan(masterGeneration: session.node.masterGeneration)
         }
 
         mutating func end(checksum: UInt64 = 0, error: ReplyError? = nil) -> [String]? {
@@ -160,7 +160,7 @@ import Testing
         var recorder = Recorder(Self.transaction)
         var actions = [recorder.lose("DO 1")]
         for _ in 0..<3 {
-            recorder.machine.executionBegan(recorder.session.node)
+            recorder.machine.executionBegan(masterGeneration: recorder.session.node.masterGeneration)
             recorder.session.node.masterGeneration += 1
             actions.append(recorder.end(error: .masterConnectionLost))
         }

@@ -3,21 +3,27 @@ import MySQLProtocol
 import Testing
 import TextProtocol
 
-@testable import SessionRuntime
+@testable import PeerProtocol
 
 /// What nodes tell each other of a statement that was forwarded.
 @Suite struct ForwardedReplyTests {
     private func read(_ kind: ForwardedReply.Kind, _ payload: [UInt8]) -> ForwardedReply? {
-        ([kind.rawValue] + payload).withUnsafeBytes { ForwardedReply($0) }
+        ([kind.rawValue] + payload).withUnsafeBytes { ForwardedReply($0, .frames) }
     }
 
-    @Test func `the end of a result comes out as it went in`() throws {
+    private func roundTrip(_ part: ForwardedReply, _ version: ForwardingVersion) -> ForwardedReply? {
+        var (packet, sequence) = ([UInt8](), UInt8(0))
+        part.encode(version, sequence: &sequence, into: &packet)
+        return Array(packet.dropFirst(Packet.headerBytes)).withUnsafeBytes { ForwardedReply($0, version) }
+    }
+
+    @Test(arguments: [ForwardingVersion.text, .frames]) func `the end of a result comes out as it went in`(version: ForwardingVersion) throws {
         for position in [nil, .start, GTID("0-258-7").map { Position($0) }] {
             for more in [false, true] {
                 var end = ResultEnd()
                 (end.affectedRows, end.insertID, end.warningCount, end.status) = (70_000, .max, 3, [.autocommit, .inTransaction])
                 (end.infoMessage, end.position, end.hasMoreResults) = (Array("Rows matched: 1".utf8), position, more)
-                guard case .ended(let found)? = read(.ended, end.forwardingBytes) else { return #expect(Bool(false), "no end") }
+                guard case .ended(let found)? = roundTrip(.ended(end), version) else { return #expect(Bool(false), "no end") }
                 #expect(found == end)
             }
         }
@@ -47,8 +53,8 @@ import TextProtocol
     }
 
     @Test func `whatever is cut short or of no kind is none`() {
-        #expect([UInt8]().withUnsafeBytes { ForwardedReply($0) } == nil)
-        #expect([UInt8]([99, 1]).withUnsafeBytes { ForwardedReply($0) } == nil)
+        #expect([UInt8]().withUnsafeBytes { ForwardedReply($0, .frames) } == nil)
+        #expect([UInt8]([99, 1]).withUnsafeBytes { ForwardedReply($0, .frames) } == nil)
         let whole = ReplyError(.noQuorum, "x").forwardingBytes
         for count in 0..<whole.count { #expect(read(.failed, Array(whole.prefix(count))) == nil) }
         #expect(read(.sessionState, [1]) == nil && read(.column, [3, 0x64]) == nil)

@@ -1,0 +1,48 @@
+import ClusterModel
+import MySQLProtocol
+import PeerProtocol
+import SessionMachine
+import StatementGate
+import Testing
+
+@Suite struct ForwardedRequestTests {
+    private static let automaticID = TransactionID.makeAutomatic(unixTimeMs: 1_800_000_000_000)
+
+    private static func samples() throws -> [ForwardedRequest] {
+        let (sql, id) = (Array("SELECT ?\n".utf8), try #require(TransactionID("order-7")))
+        let values = StatementValues(
+            .bulk, payload: [0, 1, 2], long: [.init(parameter: 3, bytes: [9, 10])], database: Array("shop".utf8), cursor: 4)
+        var options = RunOptions(pinnedValues: PinnedValues(unixTimeMicroseconds: 1, randomSeed: 2, insertID: 3), isRepetition: true)
+        (options.commitID, options.followsSlaveRead, options.missingCounts) = (automaticID, true, .all)
+        let identity = ForwardedIdentity(
+            id: SessionID(node: try #require(NodeID(rawValue: 2)), number: 5), isBoundToMaster: true, lastInsertID: .max, level: .current,
+            mayHaveLostSequenceValues: true)
+        return [
+            .statement(sql, .text), .statement([0, 8], .text), .statement([], .text), .statement(sql, .preparation), .statement(sql, .fieldList),
+            .statement(sql, .execution(values)), .statement([], .fetch(StatementCursor(statement: 1, rows: 2))),
+            .loginOptions(LoginOptions(countsFoundRows: true, sendsFiles: true, collation: "latin1_bin"), isDriver: true), .login([1, 2]),
+            .identity(identity), .consistency(.linearizable), .transactionID(id), .commitID(automaticID), .outcome(id), .closeCursor(7),
+            .runOptions(options), .runOptions(RunOptions(outcomeID: automaticID)), .filePart([]), .interruption,
+            .statement(Array(repeating: 0x20, count: Packet.payloadBytesMax - 1), .text),
+        ]
+    }
+
+    @Test func `every request comes out of its frame as it went in`() throws {
+        let requests = try Self.samples()
+        var (bytes, reader, found) = ([UInt8](), PacketReader(payloadBytesMax: .max), [ForwardedRequest?]())
+        for request in requests { request.encode(.frames, into: &bytes) }
+        bytes.withUnsafeBytes { reader.append($0) }
+        while try reader.deliverNext({ found.append(ForwardedRequest($0)) }) {}
+        #expect(found == requests)
+    }
+
+    @Test(arguments: [[], [0], [99], [2, 0x17], [3, 1], [10, 0x20], [11, 0, 0, 0, 0], [12, 0], [15, 0x78]] as [[UInt8]])
+    func `a frame that is cut short, unknown or invalid is no request`(frame: [UInt8]) {
+        #expect(frame.withUnsafeBytes { ForwardedRequest($0) } == nil)
+    }
+
+    @Test func `run options accept only an ID that a node has made`() {
+        let frame = [12, 64] + [UInt8](repeating: 0, count: 24) + Array("order-7".utf8)
+        #expect(frame.withUnsafeBytes { ForwardedRequest($0) } == nil)
+    }
+}
