@@ -140,7 +140,7 @@ for name in $(names); do
     case $name in mysql-* | half-open) ! chosen "$name" || { packages+=(haproxy); break; } ;; esac
 done
 for name in $(names); do
-    case $name in peers-*) ! chosen "$name" || { packages+=(galera-4); break; } ;; esac
+    case $name in peers-*) ! chosen "$name" || { packages+=(galera-4 haproxy); break; } ;; esac
 done
 install_packages >&2
 need_swift

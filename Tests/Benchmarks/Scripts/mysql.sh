@@ -11,19 +11,7 @@ need_front() {
         "$(port_of front-drivers)" "$(server_socket behind)" "$work/front.password" >"$work/front.json"
     start_node front --role master --config "$work/front.json"
     await front "$(server_at front-drivers)" >/dev/null
-    choose_port proxy
-    cat >"$work/proxy.cfg" <<CONFIG
-defaults
-    mode tcp
-    timeout connect 5s
-    timeout client 1h
-    timeout server 1h
-listen server
-    bind 127.0.0.1:$(port_of proxy)
-    server one 127.0.0.1:$(port_of behind)
-CONFIG
-    harness spawn proxy haproxy -db -f "$work/proxy.cfg"
-    await proxy "$(server_at proxy)" >/dev/null
+    start_proxy proxy behind
     prepare "$(server_socket behind)"
     touch "$work/front.ready"
 }

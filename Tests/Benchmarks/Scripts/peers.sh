@@ -1,5 +1,5 @@
 # shellcheck shell=bash disable=SC2154
-# ddbnode beside Galera and semi-synchronous replication, end to end. benchmark.sh sources this file, and sets $work, $pairs and $seconds.
+# ddbnode beside Galera, with and without HAProxy, and semi-synchronous replication, end to end. benchmark.sh sources this file, and sets $work, $pairs and $seconds.
 #
 # Each side has three servers with default settings, apart from the buffer pool and the durability that Docs/Performance.md states.
 
@@ -99,9 +99,10 @@ settle_peer() {
 need_peers() {
     local side
     ! is_ready peer-clusters || return 0
-    progress "starting three nodes, three Galera servers and three semi-synchronous servers"
+    progress "starting three nodes, three Galera servers with HAProxy, and three semi-synchronous servers"
     start_peer_nodes
     start_peer_galera
+    start_proxy peers-proxy peers-galera
     start_peer_semisync
     for side in peers-drivers peers-galera peers-semisync; do
         ask_port $side 'CREATE DATABASE IF NOT EXISTS sbtest; CREATE TABLE sbtest.mark (stamp BIGINT PRIMARY KEY)'
@@ -111,35 +112,43 @@ need_peers() {
     touch "$work/peer-clusters.ready"
 }
 
-# peer_rate <side> <workload> <threads>
+# peer_rate <port> <side> <workload> <threads>
 peer_rate() {
     local out
-    out=$(peer_sysbench "$1" "$2" --threads="$3" --time="${seconds:?}" --events=0 run) || fail "sysbench failed: $out"
-    settle_peer "$1"
+    out=$(peer_sysbench "$1" "$3" --threads="$4" --time="${seconds:?}" --events=0 run) || fail "sysbench failed: $out"
+    settle_peer "$2"
     sed -n 's/.*transactions: .*(\([0-9.]*\) per sec.*/\1/p' <<<"$out"
 }
 
-# compare_peers <workload> <threads> <least ratio to Galera>
+# compare_peers <workload> <threads>
 compare_peers() {
-    local name=peers-${1/_/-}-$2 pair rate
+    local name=peers-${1/_/-}-$2 what="oltp_$1, threads: $2" pair row
+    local -A rates
     need_peers
-    note row "$name" "oltp_$1, threads: $2" Galera 1/s higher "$3"
-    note row "$name-semisync" "oltp_$1, threads: $2" semi-sync 1/s higher -
+    note row "$name" "$what, the master's port" Galera 1/s higher -
+    note row "$name-proxy" "$what, the master's port" 'Galera behind HAProxy' 1/s higher 1.0
+    note row "$name-semisync" "$what, the master's port" semi-sync 1/s higher -
+    note row "$name-slave" "$what, a slave's port" Galera 1/s higher -
+    note row "$name-slave-proxy" "$what, a slave's port" 'Galera behind HAProxy' 1/s higher -
     for ((pair = 1; pair <= ${pairs:?}; pair++)); do
         progress "$name: round $pair of $pairs"
-        note value "$name" against "$pair" "$(peer_rate peers-galera "$1" "$2")"
-        rate=$(peer_rate peers-drivers "$1" "$2")
-        note value "$name" ddbnode "$pair" "$rate"
-        note value "$name-semisync" ddbnode "$pair" "$rate"
-        note value "$name-semisync" against "$pair" "$(peer_rate peers-semisync "$1" "$2")"
+        rates[galera]=$(peer_rate peers-galera peers-galera "$1" "$2")
+        rates[master]=$(peer_rate peers-drivers peers-drivers "$1" "$2")
+        rates[proxy]=$(peer_rate peers-proxy peers-galera "$1" "$2")
+        rates[slave]=$(peer_rate peers-slave1-drivers peers-drivers "$1" "$2")
+        rates[semisync]=$(peer_rate peers-semisync peers-semisync "$1" "$2")
+        for row in :master:galera -proxy:master:proxy -semisync:master:semisync -slave:slave:galera -slave-proxy:slave:proxy; do
+            note value "$name${row%%:*}" ddbnode "$pair" "${rates[$(cut -d: -f2 <<<"$row")]}"
+            note value "$name${row%%:*}" against "$pair" "${rates[${row##*:}]}"
+        done
     done
 }
 
-compare_peers_point_select_16() { compare_peers point_select 16 1.0; }
-compare_peers_point_select_64() { compare_peers point_select 64 1.0; }
-compare_peers_insert_1() { compare_peers insert 1 0.95; }
-compare_peers_insert_16() { compare_peers insert 16 1.15; }
-compare_peers_write_only_16() { compare_peers write_only 16 0.9; }
-compare_peers_write_only_64() { compare_peers write_only 64 1.0; }
-compare_peers_read_write_1() { compare_peers read_write 1 0.7; }
-compare_peers_read_write_16() { compare_peers read_write 16 0.8; }
+compare_peers_point_select_16() { compare_peers point_select 16; }
+compare_peers_point_select_64() { compare_peers point_select 64; }
+compare_peers_insert_1() { compare_peers insert 1; }
+compare_peers_insert_16() { compare_peers insert 16; }
+compare_peers_write_only_16() { compare_peers write_only 16; }
+compare_peers_write_only_64() { compare_peers write_only 64; }
+compare_peers_read_write_1() { compare_peers read_write 1; }
+compare_peers_read_write_16() { compare_peers read_write 16; }

@@ -234,3 +234,20 @@ settle() {
 }
 settle_cluster() { settle "$(node_socket master)" "$(node_socket slave1)" "$(node_socket slave2)"; }
 settle_native() { settle "$(server_socket native)" "$(server_socket replica1)" "$(server_socket replica2)"; }
+
+# start_proxy <name> <server>: HAProxy in front of a server's port.
+start_proxy() {
+    choose_port "$1"
+    cat >"$work/$1.cfg" <<CONFIG
+defaults
+    mode tcp
+    timeout connect 5s
+    timeout client 1h
+    timeout server 1h
+listen server
+    bind 127.0.0.1:$(port_of "$1")
+    server one 127.0.0.1:$(port_of "$2")
+CONFIG
+    harness spawn "$1" haproxy -db -f "$work/$1.cfg"
+    await "$1" "$(server_at "$1")" >/dev/null
+}

@@ -90,6 +90,8 @@ package struct ForwardingMachine {
     private var reportedDetails: MasterSessionReport.Details?
     private var hasLostNamedLocks = false
     private var masterLevel: ForwardingLevel = .statements
+    /// A master that has refused an ID with its COMMIT will probably do so again, so the connection then does without.
+    private var sendsIDWithCommit: Bool = false
     /// Whether the master has sent user variables that the session's local connection lacks.
     private(set) var hasCarriedVariables: Bool = false
     /// Whether the last statement was lost on its way, so that it may have run.
@@ -113,7 +115,7 @@ package struct ForwardingMachine {
             steps: replayProgress.openingSteps(hasAccount: client.hasAccount), isStatement: true, isIdempotent: execution.isIdempotent,
             commitID: execution.commitID, options: execution.options)
         replayProgress.appendMissingSteps(to: &new.steps, client, session, execution.consistency)
-        if case .commitID(let id)? = execution.precedingSteps.first, masterLevel >= .checkedReplay, !execution.options.isRepetition {
+        if case .commitID(let id)? = execution.precedingSteps.first, sendsIDWithCommit, !execution.options.isRepetition {
             new.commitID = id
             new.options.commitID = id
         } else if !execution.precedingSteps.isEmpty {
@@ -187,6 +189,7 @@ package struct ForwardingMachine {
         guard case .greeting? = exchange.steps.first else { return nil }
         replayProgress.recordSuccess(.greeting)
         masterLevel = level
+        sendsIDWithCommit = level >= .checkedReplay
         exchange.steps.removeFirst()
         // A login resets the session on the master, so the identity follows it.
         let index = if case .login? = exchange.steps.first { 1 } else { 0 }
@@ -232,6 +235,7 @@ package struct ForwardingMachine {
             return sendNextStep()
         }
         if exchange.hidesError, exchange.isCommitIDRefused, let id = exchange.commitID {
+            sendsIDWithCommit = false
             exchange.commitID = nil
             exchange.options.commitID = nil
             exchange.steps.insert(.commitID(id), at: 0)
@@ -373,6 +377,7 @@ package struct ForwardingMachine {
         replayProgress = ReplayProgress()
         reportedDetails = nil
         masterLevel = .statements
+        sendsIDWithCommit = false
         session.connectionClosed()
     }
 

@@ -97,12 +97,11 @@ final class DirectExecution: ResultSink {
     private func mayBegin(_ statement: Statement, _ route: StandingDecision.Route, _ options: RunOptions) -> Bool {
         let shared: SharedClientState = environment.sharedState
         if case .localRead(let lastWrite) = route { return max(lastWrite, shared.sessions.acknowledgedPosition) <= shared.appliedPosition.value }
-        guard options.pinnedValues == nil, !options.isRepetition, options.outcomeID == nil, !shared.writeGate.isThrottling,
-            !scope.mustQueryReadPosition,
+        guard options.pinnedValues == nil, !options.isRepetition, options.outcomeID == nil,
             !options.followsSlaveRead || shared.appliedPosition.releasedPosition <= shared.appliedPosition.value
         else { return false }
         guard statement.classification.isWrite else { return true }
-        if shared.insertDelay.isActive(nowMs: EventLoop.nowMs(), inTransaction: false) { return false }
+        if shared.writeGate.isThrottling || shared.insertDelay.isActive(nowMs: EventLoop.nowMs(), inTransaction: false) { return false }
         return !CallersCountCheck.mayMissCounts(options, scope) || environment.hasNoCountReaders()
     }
 
@@ -202,7 +201,7 @@ final class DirectExecution: ResultSink {
         if end.position == nil, scope.state.isForwarded, !(run.statement.classification.isWrite && run.connection.inTransaction) {
             end.position = environment.appliedPosition.releasedPosition
         }
-        connections.pinOrRelease(run.connection, retainingDiagnostics: connections.mayRetainConnection)
+        connections.pinOrRelease(run.connection, retainingDiagnostics: connections.mayRetainConnection && !environment.pool.hasSlotShortage)
         replies.ended(end)
         driver.directExecutionSucceeded()
     }
@@ -221,7 +220,7 @@ final class DirectExecution: ResultSink {
         {
             return false
         }
-        guard let position = end.position, let gtid = position.gtid else { return !scope.mustQueryReadPosition }
+        guard let position = end.position, let gtid = position.gtid else { return connection.inTransaction || !scope.mustQueryReadPosition }
         environment.recordCommit(gtid)
         return position <= environment.appliedPosition.value
     }

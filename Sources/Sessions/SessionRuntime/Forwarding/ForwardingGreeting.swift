@@ -32,7 +32,8 @@ enum ForwardingGreeting {
 
     /// Returns the level that both this node and the master understand.
     static func level(_ line: [UInt8], _ version: ForwardingVersion) -> ForwardingLevel {
-        version == .frames ? .current : line.contains(Array(" identity=".utf8)) ? .runOptions : .statements
+        guard line.contains(Array(" identity=".utf8)) else { return .statements }
+        return version == .frames ? .current : .runOptions
     }
 
     /// Returns the reason why the slave cannot use a connection that got this reply, if any.

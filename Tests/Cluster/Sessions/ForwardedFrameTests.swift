@@ -1,0 +1,127 @@
+import ClusterHarness
+import Foundation
+import Testing
+
+/// Plays a slave that forwards a driver's session. It builds its frames by hand, from Docs/Internals/Formats.md.
+private final class FrameClient {
+    private let client: Client
+    private var input: [UInt8] = []
+
+    init(_ master: NodeProcess) throws {
+        client = try master.connect()
+        try client.send(".forwarded 2 6\n")
+        while !input.contains(10) { input += try client.bytes() }
+        #expect(input.starts(with: "OK".utf8))
+        input = []
+        try send([6, 0, 1])
+        #expect(try error() == nil)
+    }
+
+    func send(_ frames: [UInt8]...) throws {
+        try client.send(frames.flatMap { frame in (0..<3).map { UInt8(truncatingIfNeeded: frame.count >> (8 * $0)) } + [0] + frame })
+    }
+
+    /// Reads one reply, and returns its frames.
+    func reply() throws -> [[UInt8]] {
+        var frames: [[UInt8]] = []
+        while frames.last?.first != 8 {
+            while input.count < 4 || input.count < 4 + length {
+                let more = try client.bytes()
+                guard !more.isEmpty else { throw NotInTime(description: "the master closed the connection") }
+                input += more
+            }
+            frames.append(Array(input[4..<4 + length]))
+            input.removeFirst(4 + length)
+        }
+        return frames
+    }
+
+    private var length: Int { Int(input[0]) | Int(input[1]) << 8 | Int(input[2]) << 16 }
+
+    /// Reads one reply, and returns the text of its error.
+    func error() throws -> String? { try reply().first { $0[0] == 6 }.map { String(decoding: $0, as: UTF8.self) } }
+
+    func ok(_ statements: String...) throws {
+        for sql in statements {
+            try send([13] + sql.utf8)
+            #expect(try error() == nil, "\(sql)")
+        }
+    }
+
+    func commit(id: String) throws -> String? {
+        try send([12, 64] + [UInt8](repeating: 0, count: 24) + id.utf8, [13] + "COMMIT".utf8)
+        return try error()
+    }
+
+    func outcome(of id: String) throws -> String {
+        try send([16] + id.utf8)
+        return String(decoding: try reply()[0], as: UTF8.self)
+    }
+}
+
+extension ClusterTier {
+    @Suite struct ForwardedFrameTests {
+        private func run(_ body: (Cluster) throws -> Void) throws {
+            try Cluster.run(slaves: 1) { cluster in
+                let client = try cluster.master.connect()
+                try client.ok("CREATE DATABASE d")
+                try client.ok("CREATE TABLE d.t (id INT PRIMARY KEY, v INT)")
+                try cluster.waitForSlaves()
+                try body(cluster)
+            }
+        }
+
+        private func id(_ number: Int) -> String { "ddbnode:\(String(UInt64(Date.now.timeIntervalSince1970) * 1000 | 1 << 48, radix: 16))-\(number)" }
+
+        @Test func `a COMMIT that arrives after its slave was told of a rollback is refused`() throws {
+            try run { cluster in
+                let (session, asking) = (try FrameClient(cluster.master), try FrameClient(cluster.master))
+                let (first, second) = (id(1), id(2))
+                try session.ok("BEGIN", "INSERT INTO d.t VALUES (1, 1)")
+                #expect(try session.commit(id: first) == nil)
+                #expect(try asking.outcome(of: first).contains("committed"))
+
+                try session.ok("BEGIN", "INSERT INTO d.t VALUES (2, 2)")
+                #expect(try asking.outcome(of: second).contains("none"))
+                #expect(try session.commit(id: second)?.contains("ID-GONE") == true)
+                #expect(try cluster.master.root("SELECT GROUP_CONCAT(id) FROM d.t") == "1")
+            }
+        }
+
+        @Test func `a COMMIT never runs behind an ID that could not be stored`() throws {
+            try run { cluster in
+                let session = try FrameClient(cluster.master)
+                try session.ok("BEGIN", "INSERT INTO d.t VALUES (1, 1)", "DELETE FROM d.t")
+                #expect(try session.commit(id: id(0)) == nil)
+                try cluster.master.root(
+                    "SET sql_log_bin=0; CREATE TRIGGER ddbnode.refuse BEFORE INSERT ON ddbnode.outcomes FOR EACH ROW SIGNAL SQLSTATE '45000'")
+                try session.ok("BEGIN", "INSERT INTO d.t VALUES (1, 1)")
+                #expect(try session.commit(id: id(1))?.contains("ID-GONE") == true)
+                #expect(try cluster.master.root("SELECT COUNT(*) FROM d.t") == "0")
+
+                // A real slave then commits without an ID.
+                let driver = try Driver(cluster.slave(1))
+                for sql in ["BEGIN", "INSERT INTO d.t VALUES (2, 2)", "COMMIT"] { try driver.run(sql) }
+                #expect(try cluster.master.root("SELECT GROUP_CONCAT(id) FROM d.t") == "2")
+            }
+        }
+
+        @Test func `a statement on the direct path is listed and can be killed, and its transaction goes on`() throws {
+            try run { cluster in
+                let (holder, session) = (try FrameClient(cluster.master), try FrameClient(cluster.master))
+                try holder.ok("BEGIN", "INSERT INTO d.t VALUES (1, 1)")
+                try session.ok("BEGIN", "INSERT INTO d.t VALUES (2, 2)")
+                for isListed in [false, true] {
+                    try session.send([13] + "UPDATE d.t SET v = 9 WHERE id = 1".utf8)
+                    try waitUntil("the update waits") { try cluster.master.root("SHOW PROCESSLIST").contains("UPDATE d.t") }
+                    if isListed { #expect(try cluster.master.connect().rows(".sessions").contains { $0.contains("UPDATE d.t") }) }
+                    try session.send([9])
+                    #expect(try session.error()?.contains("interrupted") == true)
+                }
+                try holder.ok("ROLLBACK")
+                try session.ok("COMMIT")
+                #expect(try cluster.master.root("SELECT GROUP_CONCAT(id, '=', v) FROM d.t") == "2=2")
+            }
+        }
+    }
+}

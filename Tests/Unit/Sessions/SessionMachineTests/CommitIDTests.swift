@@ -1,0 +1,56 @@
+import ClusterModel
+import MySQLProtocol
+import StatementGate
+import Testing
+
+@testable import SessionMachine
+
+@Suite struct CommitIDTests {
+    private let id = TransactionID.makeAutomatic(unixTimeMs: 1)
+
+    private func names(_ actions: [ForwardingMachine.Action]?) -> [String] {
+        (actions ?? []).map { action in
+            switch action {
+            case .sendOptions(let options): options.commitID == id ? "options with the ID" : "options"
+            case .send(.commitID(id)): "ID"
+            case .send(.statement): "statement"
+            case .finish(.commitInDoubt(id, _, _)): "in doubt"
+            default: "\(action)"
+            }
+        }
+    }
+
+    private func answer(_ machine: inout ForwardingMachine, _ end: ForwardingMachine.ReplyEnd = .fields([])) -> [String] {
+        _ = machine.replyPartReceived(end)
+        return names(machine.sessionStateReported(MasterSessionReport(pins: .transaction, lexicalMode: .standard)))
+    }
+
+    /// Returns a machine whose open transaction has begun to commit, and what it has sent for that.
+    private func committing(at level: ForwardingLevel) -> (ForwardingMachine, [String]) {
+        var machine = ForwardingMachine()
+        let client = ForwardingMachine.ClientSettings(SessionState(roleChanges: 0), hasAccount: false)
+        var execution = Execution(statement: Statement([], .withoutEffects), location: .master)
+        _ = machine.execute(execution, for: client)
+        _ = machine.connected()
+        _ = machine.greetingAccepted(level: level)
+        while !machine.isIdle { _ = answer(&machine) }
+        execution.precedingSteps = [.commitID(id)]
+        let sent = names(machine.execute(execution, for: client))
+        return (machine, sent)
+    }
+
+    @Test func `the ID travels with the COMMIT, whose loss is then in doubt`() {
+        var (machine, sent) = committing(at: .current)
+        #expect(sent == ["options with the ID", "statement"])
+        #expect(names(machine.connectionLost(reason: "test")) == ["disconnect", "in doubt"])
+    }
+
+    @Test func `a refused COMMIT is sent again behind its ID`() {
+        var (machine, _) = committing(at: .current)
+        #expect(answer(&machine, .error(.transactionGone(id))) == ["ID"])
+        #expect(answer(&machine) == ["statement"])
+        #expect(names(machine.connectionLost(reason: "test")) == ["disconnect", "in doubt"])
+    }
+
+    @Test func `a master of the previous release gets the ID first`() { #expect(committing(at: .runOptions).1 == ["ID"]) }
+}
