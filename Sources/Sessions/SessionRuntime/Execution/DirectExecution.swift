@@ -212,7 +212,7 @@ final class DirectExecution: ResultSink {
         guard !end.hasMoreResults, end.warningCount == 0, !end.hasSessionChanged, connection.isOpen,
             connection.session.changeCount == run.changeCountBefore, run.probe?.gtid == nil
         else { return false }
-        if run.statement.classification.rowChange == .insert { connections.expectsInsertID = end.insertID != 0 }
+        connections.recordInsertID(end.insertID, of: run.statement)
         if let probe = run.probe {
             guard probe.record(affectedRows: end.affectedRows, in: scope, connection) else { return false }
         } else if end.insertID != 0 || run.statement.classification.isWrite,

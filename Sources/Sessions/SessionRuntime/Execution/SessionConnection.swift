@@ -14,8 +14,6 @@ final class SessionConnection {
     private(set) var lastPooledConnectionID: UInt?
     /// Whether the session has ever read a previous statement's warnings or counts. If so, its reads no longer use shared connections.
     var hasReadDiagnostics = false
-    /// Whether the session's last INSERT has reported an ID, so that its next one will probably need an `InsertIDProbe`.
-    var expectsInsertID: Bool = false
     /// The connection that has the last statement's warnings or counts. It is kept until another session needs it.
     private(set) var diagnosticsConnection: MariaDBConnection? {
         didSet { environment.sharedState.adjustCount(retainedConnections: (diagnosticsConnection == nil ? 0 : 1) - (oldValue == nil ? 0 : 1)) }
@@ -179,7 +177,14 @@ final class SessionConnection {
 
     /// Returns a probe to send behind the statement, if it will probably need one.
     func makeInsertIDProbe(for statement: Statement) -> InsertIDProbe? {
-        expectsInsertID && statement.classification.rowChange == .insert && statement.isPlain ? InsertIDProbe() : nil
+        guard statement.classification.rowChange == .insert, statement.isPlain else { return nil }
+        return environment.insertShapes.reportsID(statement, in: scope.localState.database) ? InsertIDProbe() : nil
+    }
+
+    func recordInsertID(_ id: UInt64, of statement: Statement) {
+        if statement.classification.rowChange == .insert {
+            environment.insertShapes.record(statement, in: scope.localState.database, reportedID: id != 0)
+        }
     }
 
     // MARK: Pinning

@@ -218,7 +218,7 @@ struct StatementRunner {
     }
 
     private func replyEnded(_ statement: LocalStatement, _ end: ReplyStream.End, _ stream: ReplyStream, _ lease: ConnectionLease) {
-        if statement.classification.rowChange == .insert, case .success = end { connections.expectsInsertID = stream.insertID != 0 }
+        if case .success = end { connections.recordInsertID(stream.insertID, of: statement.statement) }
         let ids: TransactionIDRecorder = TransactionIDRecorder(scope: scope, connections: connections, lease: lease)
         guard let plan = statement.transactionIDPlan else {
             ids.trackIDAfterStatement(statement, end, stream)

@@ -74,6 +74,7 @@ package final class SessionEnvironment {
     private(set) var switchoverBeganAtMs: Int?
     let meter: LoopMeter
     var fastReadTracker = FastReadTracker()
+    var insertShapes: InsertShapes = InsertShapes()
     var classificationCache = ClassificationCache()
     private(set) var database: ClientDatabase?
     /// The account shared by clients without their own. It keeps its last value while the database is down.
