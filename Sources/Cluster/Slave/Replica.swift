@@ -67,7 +67,6 @@ import SystemIO
         bulkChanges = BulkChangeApplier(context, window, applier)
         readerWatchdog = BlockingReaderWatchdog(context)
         positionPoll = PositionPoll(context.database, as: .slave, idleMs: min(500, context.settings.replication.heartbeatMs))
-        positionPoll.hasReaders = { [weak self] in self?.hasReaders ?? false }
         positionPoll.targetPosition = { [weak self] in self?.highestApplicablePosition ?? .start }
         positionPoll.onAdvance = { [weak self] in
             self?.window.update()

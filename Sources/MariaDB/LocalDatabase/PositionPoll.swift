@@ -6,9 +6,6 @@ import MariaDBConnector
 @LoopActor package final class PositionPoll {
     private static let intervalWithWaitersMs = 2
     private static let intervalWhenBehindMs = 20
-    /// This applies while no client reads, and the database is less than `smallBacklog` transactions behind.
-    private static let intervalWithoutReadersMs: Int = 100
-    private static let smallBacklog: UInt64 = 32
 
     private let loop: EventLoop
     private let control: ControlConnection
@@ -23,7 +20,6 @@ import MariaDBConnector
     /// Returns the position that the database should reach, if known. Polling is frequent until it does.
     package var targetPosition: @LoopActor () -> Position = { .start }
 
-    package var hasReaders: @LoopActor () -> Bool = { true }
     package var onAdvance: (@LoopActor () -> Void)?
     package var onWaitBegan: (@LoopActor () -> Void)?
 
@@ -83,18 +79,12 @@ import MariaDBConnector
         }
     }
 
-    private var nextIntervalMs: Int {
-        if appliedPosition.hasWaiters { return Self.intervalWithWaitersMs }
-        let (applied, target) = (appliedPosition.value, targetPosition())
-        guard applied < target else { return idleIntervalMs }
-        return hasReaders() || target.sequence - applied.sequence >= Self.smallBacklog
-            ? Self.intervalWhenBehindMs : min(idleIntervalMs, Self.intervalWithoutReadersMs)
-    }
-
     private func scheduleNextPoll() {
         guard !isStopped else { return }
-        let pause: Int = nextIntervalMs
-        isAtIdleInterval = !appliedPosition.hasWaiters && targetPosition() <= appliedPosition.value
+        let pause =
+            appliedPosition.hasWaiters
+            ? Self.intervalWithWaitersMs : appliedPosition.value < targetPosition() ? Self.intervalWhenBehindMs : idleIntervalMs
+        isAtIdleInterval = pause == idleIntervalMs
         timer = loop.after(milliseconds: pause) { [weak self] in self?.queryPosition() }
     }
 }
