@@ -1,7 +1,7 @@
 import ClusterModel
 import MySQLProtocol
 
-// This file has all that `ForwardingVersion.text` needs beyond the frames. It can go when no neighbouring release needs that version.
+// This file has the encodings that only `ForwardingVersion.text` uses. It can go when no neighbouring release needs that version.
 
 extension ForwardedRequest {
     /// No SQL text begins with this byte.

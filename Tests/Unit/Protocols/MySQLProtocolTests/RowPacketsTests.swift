@@ -26,7 +26,7 @@ import Testing
         }
     }
 
-    @Test func `a copy is numbered anew, also past 255`() {
+    @Test func `a copy gets new sequence numbers, which wrap after 255`() {
         let rows = (0..<300).map { [0, UInt8(truncatingIfNeeded: $0)] }
         var (output, sequence): ([UInt8], UInt8) = ([42], 3)
         packets(rows).withUnsafeBytes { RowPackets(leading: $0, .binary)?.append(to: &output, sequence: &sequence) }
