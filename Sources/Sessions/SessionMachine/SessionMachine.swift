@@ -15,7 +15,7 @@ package struct SessionMachine {
         case classify([UInt8], StatementForm)
         /// Call `backoffEnded` after this time.
         case backOff(milliseconds: Int)
-        /// Call `backoffEnded` when flow control admits the write.
+        /// Ask flow control how long the write must wait, then call `admissionScheduled`.
         case awaitAdmission
         /// Ask the master for its commit position, then call `positionConfirmed`.
         case confirmPosition
@@ -75,7 +75,8 @@ package struct SessionMachine {
         var modeBeforeSetting: LexicalMode?
         var unknownTableError: ReplyError?
         var hasLocalCounts = false
-        var isAdmitted = false
+        /// The time at which flow control admits the write, or nil if it has not been asked.
+        var admissionAtMs: Int?
         /// Whether the statement is a read that goes to the master only because this slave lags, or would describe its schema differently.
         var isDivertedRead = false
         /// Whether the master has failed to run that read.
@@ -87,7 +88,7 @@ package struct SessionMachine {
     /// The fallback for a read whose position the local database does not reach in time.
     private enum ReadFallback { case master, localData, error }
 
-    private static let backoffMs = 20, insertBackoffMs = 5
+    private static let backoffMs = 20, insertBackoffMs = 5, admissionPollMs = 50
     /// The longest time that a read waits for the local database if it has an alternative.
     private static let shortReadWaitMs = 50
     private static let releasedCommitWaitMs = 1000
@@ -127,7 +128,17 @@ package struct SessionMachine {
 
     package mutating func backoffEnded(_ context: SessionContext) -> [Action] {
         guard case .backingOff = phase else { return [] }
+        // A former master must answer soon, because a slave gives up a forwarded write after an election timeout.
+        if let atMs = request.admissionAtMs, context.nowMs < atMs, context.node.role == .master, killedRequestNumber != request.number {
+            return [.backOff(milliseconds: min(atMs - context.nowMs, Self.admissionPollMs))]
+        }
         return attemptStatement(context)
+    }
+
+    package mutating func admissionScheduled(afterMs delayMs: Int, _ context: SessionContext) -> [Action] {
+        guard case .backingOff = phase else { return [] }
+        request.admissionAtMs = context.nowMs + delayMs
+        return backoffEnded(context)
     }
 
     package mutating func classified(_ verdict: GateVerdict, _ context: SessionContext) -> [Action] {
@@ -231,6 +242,11 @@ package struct SessionMachine {
             return reply(.ok(result))
         case .rolledBack:
             state.forwarding.commitResolved(lostOtherState: commit.lostOtherState)
+            if commit.lostOtherState {
+                // The usual error would invite a retry in this session, which lacks its state.
+                state.formerMasterLost(before: statement.classification)
+                return [.adjust(.closeMasterConnection)] + replyWithError(.masterStateLost)
+            }
             guard commit.autocommit?.hasReachedClient == false else { return replyWithError(.commitRolledBack) }
             // With the same ID, at most one attempt can commit even if the first is still on its way.
             request.options = RunOptions(isRepetition: true, outcomeID: commit.id)
@@ -396,7 +412,6 @@ package struct SessionMachine {
         case .local where context.isThrottling && needsAdmission(statement), .consistentRead where context.isThrottling && needsAdmission(statement):
             phase = .backingOff
             request.isFirstAttempt = false
-            request.isAdmitted = true
             return [.awaitAdmission]
         case .local:
             request.mayWrite = context.node.role == .master && statement.classification.writesOrControlsTransaction
@@ -450,7 +465,7 @@ package struct SessionMachine {
 
     /// A transaction waits before its first write, when it has no row locks that others would wait for.
     private func needsAdmission(_ statement: Statement) -> Bool {
-        !request.isAdmitted && statement.classification.mayChangeData && statement.form.executesStatement && !state.local.hasWritten
+        request.admissionAtMs == nil && statement.classification.mayChangeData && statement.form.executesStatement && !state.local.hasWritten
     }
 
     /// The node finds a session by its ID. Any other number names a connection of the database that runs the session's statements.

@@ -152,9 +152,7 @@ final class StatementDriver {
         case .classify(let sql, let form): perform(scope.machine.classified(earlyVerdict.take() ?? judge(sql, form), context))
         case .backOff(let milliseconds):
             environment.loop.after(milliseconds: milliseconds) { [self] in perform(scope.machine.backoffEnded(context)) }
-        case .awaitAdmission:
-            let delayMs = environment.sharedState.writeGate.admit()
-            perform(delayMs > 0 ? [.backOff(milliseconds: delayMs)] : scope.machine.backoffEnded(context))
+        case .awaitAdmission: perform(scope.machine.admissionScheduled(afterMs: environment.sharedState.writeGate.admit(), context))
         case .confirmPosition:
             environment.callDelegate({ $0.confirmedPosition($1) }, done: { [self] in perform(scope.machine.positionConfirmed($0, context)) })
         case .awaitPosition(let position, let timeoutMs):

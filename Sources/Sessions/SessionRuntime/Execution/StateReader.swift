@@ -22,16 +22,17 @@ struct StateReader {
     ///
     /// - Parameter reported: the reply's insert ID, or nil if the statement failed.
     static func mayHaveChangedInsertID(_ statement: Statement, reported: UInt64?, from known: UInt64) -> Bool {
+        let kind = statement.classification
         guard statement.form.executesStatement else { return false }
-        if statement.classification.sessionFacts.contains(.setsLastInsertID) { return true }
-        switch statement.classification.rowChange {
+        if kind.sessionFacts.contains(.setsLastInsertID) { return true }
+        switch kind.rowChange {
         case .updateOrDelete?: return false
         case .insert?:
             // The reply to a batch has the ID of one of its rows, and a result set has none.
             let isBatch = if case .execution(let values) = statement.form { values.kind == .bulk } else { false }
-            return statement.classification.hasReturningClause || isBatch && reported != 0 || reported != 0 && reported != known
+            return kind.hasReturningClause || isBatch && reported != 0 || reported != 0 && reported != known
         // Functions and triggers restore the value when they return.
-        case nil: return statement.classification.classes.contains(.write) || statement.classification.classes.contains(.opaque) || reported ?? 0 != 0
+        case nil: return kind.classes.contains(.write) || kind.classes.contains(.opaque) || reported ?? 0 != 0
         }
     }
 

@@ -29,6 +29,25 @@ import Testing
         }
     }
 
+    @Test func `a COMMIT that is lost with other state does not invite a retry in the same session`() {
+        var session = writing()
+        session.send("SET @a = 1")
+        (session.fault, session.outcomes) = (.lostBeforeRunning, [.notCommitted])
+        #expect(session.send("COMMIT") == [.error(.masterStateLost)])
+        #expect(session.send(insert) == [.alreadyWritten], "the loss is reported once")
+    }
+
+    @Test func `a throttled write waits for its turn, but not on a former master`() {
+        var session = SimulatedSession(.master)
+        session.machine.state.becameForwarded()
+        session.admissionDelayMs = 2000
+        #expect(session.send(insert) == [.alreadyWritten])
+        #expect(session.nowMs == 2000)
+        session.roleChangeAtMs = 2010
+        #expect(session.send(insert) == [.error(.noLongerMaster)])
+        #expect(session.nowMs < 2100)
+    }
+
     @Test func `only a transaction that cannot have committed is reported as rolled back`() {
         var session = writing()
         session.fault = .lostAfterRunning

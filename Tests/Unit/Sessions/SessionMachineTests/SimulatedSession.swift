@@ -41,6 +41,10 @@ struct SimulatedSession {
     var acknowledgedPosition = Position.start
     /// A commit that this master has released, and that its database never shows.
     var releasedPosition = Position.start
+    /// The time for which flow control delays each write, or nil if it is off.
+    var admissionDelayMs: Int?
+    /// The role changes during the first backoff that reaches this time.
+    var roleChangeAtMs: Int?
     /// The position in the master's replies.
     var masterPosition = Position.start
     /// The answers to successive lookups of a lost COMMIT. After the last one, no node can say.
@@ -65,6 +69,7 @@ struct SimulatedSession {
         if local != nil { connection.status = .pinned }
         var context = SessionContext(node: node, connection: connection, applied: .start, lastRequest: request, nowMs: nowMs)
         (context.acknowledgedPosition, context.releasedPosition) = (acknowledgedPosition, releasedPosition)
+        context.isThrottling = admissionDelayMs != nil && node.role == .master
         return context
     }
 
@@ -92,9 +97,13 @@ struct SimulatedSession {
             let kind = try? sql.withUnsafeBytes { classify($0, mode: .standard, prepared: PreparedStatements()) }.get()
             let refusal = kind == nil ? ReplyError(.unknownStatement, "test") : nil
             return machine.classified(GateVerdict(kind.map { Statement(sql, $0, form: form) }, refusal: refusal), before)
-        case .awaitAdmission: return machine.backoffEnded(context)
+        case .awaitAdmission: return machine.admissionScheduled(afterMs: admissionDelayMs ?? 0, context)
         case .backOff(let milliseconds):
             nowMs += milliseconds
+            if let atMs = roleChangeAtMs, nowMs >= atMs {
+                roleChangeAtMs = nil
+                changeRole()
+            }
             return machine.backoffEnded(context)
         case .confirmPosition: return machine.positionConfirmed(.success(.start), before)
         case .awaitPosition(_, let timeoutMs):
