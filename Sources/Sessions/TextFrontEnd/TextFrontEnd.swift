@@ -96,7 +96,10 @@ final class TextFrontEnd: ChannelHandler, FrontEnd {
 
     func requestAtEndOfInput() -> ClientRequest? { reader.finishInput().map { enforceTLSPolicy(of: $0) ?? ClientRequest($0) } }
     var unreadBytes: Int { reader.unreadBytes }
-    func dropIncompleteRequest() -> Bool { reader.discardPartialRequest() }
+
+    func dropIncompleteRequest() -> Bool {
+        (!isForwarded || ForwardedRequest.isStatement(releasedBodyPrefix: reader.partialBody)) && reader.discardPartialRequest()
+    }
 
     func perform(_ command: Command) {
         switch command {

@@ -7,24 +7,38 @@ private final class FrameClient {
     private let client: Client
     private var input: [UInt8] = []
 
-    init(_ master: NodeProcess) throws {
+    private let version: Int
+
+    init(_ master: NodeProcess, version: Int = 6) throws {
+        self.version = version
         client = try master.connect()
-        try client.send(".forwarded 2 6\n")
+        try client.send(".forwarded 2 \(version)\n")
         while !input.contains(10) { input += try client.bytes() }
         #expect(input.starts(with: "OK".utf8))
         input = []
-        try send([6, 0, 1])
+        try send([6, 2, 1])
         #expect(try error() == nil)
     }
 
     func send(_ frames: [UInt8]...) throws {
+        guard version == 6 else {
+            let bodies = frames.map { $0[0] == 13 ? Array($0.dropFirst()) : [0] + $0 }
+            return try client.send(bodies.flatMap { Array(".sql \($0.count)\n".utf8) + $0 + [10] })
+        }
         try client.send(frames.flatMap { frame in (0..<3).map { UInt8(truncatingIfNeeded: frame.count >> (8 * $0)) } + [0] + frame })
     }
 
-    /// Reads one reply, and returns its frames.
-    func reply() throws -> [[UInt8]] {
+    /// Sends a payload of any size, in packets of at most 16 MB.
+    func send(large payload: [UInt8]) throws {
+        for start in stride(from: 0, through: payload.count, by: 0xff_ffff) {
+            try send(Array(payload[start..<min(start + 0xff_ffff, payload.count)]))
+        }
+    }
+
+    /// Reads one reply, or its frames up to one of the given kind.
+    func reply(upTo kind: UInt8 = 8) throws -> [[UInt8]] {
         var frames: [[UInt8]] = []
-        while frames.last?.first != 8 {
+        while frames.last?.first != 8, frames.last?.first != kind {
             while input.count < 4 || input.count < 4 + length {
                 let more = try client.bytes()
                 guard !more.isEmpty else { throw NotInTime(description: "the master closed the connection") }
@@ -61,8 +75,8 @@ private final class FrameClient {
 
 extension ClusterTier {
     @Suite struct ForwardedFrameTests {
-        private func run(_ body: (Cluster) throws -> Void) throws {
-            try Cluster.run(slaves: 1) { cluster in
+        private func run(_ settings: [String: String] = [:], _ body: (Cluster) throws -> Void) throws {
+            try Cluster.run(slaves: 1, settings) { cluster in
                 let client = try cluster.master.connect()
                 try client.ok("CREATE DATABASE d")
                 try client.ok("CREATE TABLE d.t (id INT PRIMARY KEY, v INT)")
@@ -103,6 +117,34 @@ extension ClusterTier {
                 let driver = try Driver(cluster.slave(1))
                 for sql in ["BEGIN", "INSERT INTO d.t VALUES (2, 2)", "COMMIT"] { try driver.run(sql) }
                 #expect(try cluster.master.root("SELECT GROUP_CONCAT(id) FROM d.t") == "2")
+            }
+        }
+
+        private static let littleMemory = ["limits": #"{"lineBytes": 1048576, "allRequestBytes": 1048576}"#]
+
+        @Test(arguments: [(4, "MEMORY-LIMIT"), (70, "LINE-TOO-LONG")])
+        func `a statement that exceeds a limit is skipped, and its transaction goes on`(megabytes: Int, code: String) throws {
+            try run(code == "MEMORY-LIMIT" ? Self.littleMemory : [:]) { cluster in
+                let session = try FrameClient(cluster.master)
+                try session.ok("BEGIN", "INSERT INTO d.t VALUES (1, 1)")
+                try session.send(large: [13] + "INSERT INTO d.t VALUES (9, 9)".utf8 + [UInt8](repeating: 32, count: megabytes << 20))
+                #expect(try session.error()?.contains(code) == true)
+                try session.ok("INSERT INTO d.t VALUES (2, 2)", "COMMIT")
+                #expect(try cluster.master.root("SELECT GROUP_CONCAT(id ORDER BY id) FROM d.t") == "1,2")
+            }
+        }
+
+        @Test(arguments: [5, 6]) func `a part of a file is not skipped when the memory for requests is used up`(version: Int) throws {
+            try run(Self.littleMemory) { cluster in
+                let session = try FrameClient(cluster.master, version: version)
+                try cluster.master.connect().ok("CREATE TABLE d.texts (v TEXT)")
+                try session.send([13] + "LOAD DATA LOCAL INFILE 'rows' INTO TABLE d.texts".utf8)
+                let frames = try session.reply(upTo: 10)
+                try #require(frames.last?.first == 10, "\(String(decoding: frames[0], as: UTF8.self))")
+                let line = Array((String(repeating: "x", count: 999) + "\n").utf8)
+                try session.send([8] + Array(repeating: line, count: 4000).joined(), [8])
+                #expect(try session.error() == nil)
+                #expect(try cluster.master.root("SELECT COUNT(*) FROM d.texts") == "4000")
             }
         }
 

@@ -17,6 +17,11 @@ extension ForwardedRequest {
         self = request
     }
 
+    /// Whether a body that begins like this is known to be a statement. See `isStatement(kind:)`.
+    package static func isStatement(releasedBodyPrefix prefix: ArraySlice<UInt8>) -> Bool {
+        prefix.first == framePrefix ? prefix.dropFirst().first.map(isStatement(kind:)) ?? false : !prefix.isEmpty
+    }
+
     package var releasedBody: [UInt8] {
         if case .statement(let sql, .text) = self { return sql }
         var body: [UInt8] = [Self.framePrefix]
