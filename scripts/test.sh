@@ -313,7 +313,10 @@ done
 # The failures are repeated, because the output of other tiers has buried them.
 for name in "${failed[@]}"; do
     log=.build/test-$name.log
-    { grep -s -m 8 -A 3 -E '^(✘|BROKEN)' "$log" || tail -n 25 "$log" 2>/dev/null; } | cut -c 1-600 >&2 || true
+    { grep -s -m 8 -A 3 -E '^(✘|BROKEN|FAILED)' "$log" || tail -n 25 "$log" 2>/dev/null; } | cut -c 1-600 >&2 || true
+done
+for name in "${failed[@]}"; do
+    grep -s -h -m 1 -A 1 -E '^(✘|BROKEN|FAILED)' ".build/test-$name.log" | cut -c 1-300 | sed "s/^/$name: /" >&2 || true
 done
 [ ${#failed[@]} -eq 0 ] || fail "failed: ${failed[*]}"
 say "== passed: ${passed[*]:-nothing}"
