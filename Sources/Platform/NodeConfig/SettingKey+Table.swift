@@ -185,7 +185,7 @@ extension SettingKey {
             "Whether a request of the text protocol may contain several statements."),
         SettingKey(
             "session.directPath", \.session.usesDirectPath, .boolean, reloadable: true,
-            "Whether plain statements skip the session's general checks. Turning it off changes no result, and costs throughput."),
+            "Whether plain statements take the direct path. The results are the same, and the throughput is lower without it."),
         SettingKey(
             "session.files", \.session.allowsFileAccess, .boolean, reloadable: true,
             "Whether statements may read and write server files (`LOAD DATA INFILE`, `INTO OUTFILE`). It is allowed on a master only."),

@@ -166,14 +166,22 @@ package final class MariaDBConnection: ChannelHandler {
 
     /// Delivers the first packet, or a run of rows, without a copy. Returns the number of bytes, which is 0 if the packet is incomplete.
     private func deliverLeadingPackets(of bytes: UnsafeRawBufferPointer) -> Int {
-        if let format = replyParser.rowFormat, let sink = requests.firstSink, sink.acceptsPieces, let rows = RowPackets(leading: bytes, format) {
-            sink.rows(rows)
-            if sink.isFull { pause() }
+        if let format = rowRunFormat, let rows = RowPackets(leading: bytes, format) {
+            deliver(rows)
             return rows.bytes.count
         }
         guard let payload = Packet.leadingPayload(in: bytes) else { return 0 }
         process(payload)
         return Packet.headerBytes + payload.count
+    }
+
+    /// The format of the rows that come next, if their sink takes them in runs.
+    private var rowRunFormat: RowPackets.Format? { replyParser.rowFormat.flatMap { requests.firstSink?.acceptsPieces == true ? $0 : nil } }
+
+    private func deliver(_ rows: RowPackets) {
+        guard let sink = requests.firstSink else { return }
+        sink.rows(rows)
+        if sink.isFull { pause() }
     }
 
     /// Delivers buffered packets until a sink pauses. The channel limits how much is buffered at a time.
@@ -190,10 +198,7 @@ package final class MariaDBConnection: ChannelHandler {
     }
 
     private func processNextPacket() throws(PacketError) -> Bool {
-        if let format = replyParser.rowFormat, let sink = requests.firstSink, sink.acceptsPieces, packets.deliverRows(format, { sink.rows($0) }) {
-            if sink.isFull { pause() }
-            return true
-        }
+        if let format = rowRunFormat, packets.deliverRows(format, { deliver($0) }) { return true }
         return try packets.deliverNextChunk(wholeBytesMax: Self.wholeRowBytesMax) { piece in
             if piece.isFirst, piece.isLast { self.process(piece.bytes) } else { self.process(piece) }
         }

@@ -91,10 +91,7 @@ package struct ReplayMachine {
     package mutating func classified(_ statement: Statement, _ state: borrowing SessionState, mode: LexicalMode, _ node: NodeConditions) {
         guard case .running = phase else { return }
         self.statement = statement
-        beginRecordIfNeeded(statement.classification, state, mode: mode, node)
-    }
-
-    private mutating func beginRecordIfNeeded(_ kind: Classification, _ state: borrowing SessionState, mode: LexicalMode, _ node: NodeConditions) {
+        let kind: Classification = statement.classification
         // After SET TRANSACTION alone, any other statement is a transaction of its own, which commits.
         if record?.hasBegun == false, !kind.beginsTransaction, !kind.setsOnlyNextTransaction { record = nil }
         if hasLastStatementFailed, state.isAutocommitOff { return }
@@ -141,13 +138,7 @@ package struct ReplayMachine {
     private mutating func extendRecord(_ reply: ReplySummary, _ values: PinnedValues, _ state: borrowing SessionState) {
         guard isRecording, let request else { return }
         guard state.hasReplayableTransaction else { return record = nil }
-        guard hasExecuted, !request.form.isPreparation, let statement else { return }
-        extendRecord(by: request, statement.classification, reply, values, state)
-    }
-
-    private mutating func extendRecord(
-        by request: Request, _ kind: Classification, _ reply: ReplySummary, _ values: PinnedValues, _ state: borrowing SessionState
-    ) {
+        guard hasExecuted, !request.form.isPreparation, let kind = statement?.classification else { return }
         record?.lastInsertID = state.local.lastInsertID
         var values = values
         if kind.rowChange == .insert, !kind.sessionFacts.contains(.setsLastInsertID) {

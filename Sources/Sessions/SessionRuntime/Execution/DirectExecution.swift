@@ -201,7 +201,7 @@ final class DirectExecution: ResultSink {
         if end.position == nil, scope.state.isForwarded, !(run.statement.classification.isWrite && run.connection.inTransaction) {
             end.position = environment.appliedPosition.releasedPosition
         }
-        connections.pinOrRelease(run.connection, retainingDiagnostics: connections.mayRetainConnection && !environment.pool.hasSlotShortage)
+        connections.pinOrRelease(run.connection, retainingDiagnostics: connections.mayRetainForDirectPath)
         replies.ended(end)
         driver.directExecutionSucceeded()
     }

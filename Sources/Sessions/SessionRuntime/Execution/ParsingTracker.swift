@@ -13,11 +13,10 @@ struct ParsingTracker {
     private var watchedStatement: Statement?
 
     mutating func willExecute(_ statement: Statement) {
+        let kind: Classification = statement.classification
         // The server restores what SET STATEMENT or a routine assigns, so only the request's own SET has a lasting effect.
         // An EXECUTE may be such a SET, because a routine may have prepared another text under its name.
-        let mayAssign: Bool =
-            !statement.classification.sessionFacts.isDisjoint(with: [.setsSessionVariable, .executesPrepared])
-            || statement.classification.classes.contains(.opaque)
+        let mayAssign: Bool = !kind.sessionFacts.isDisjoint(with: [.setsSessionVariable, .executesPrepared]) || kind.classes.contains(.opaque)
         watchedStatement = mayAssign ? statement : nil
     }
 

@@ -114,6 +114,7 @@ final class SessionConnection {
 
     /// Whether so little of the pool is in use that a session may keep a connection that it does not need.
     var mayRetainConnection: Bool { environment.pool.inUseCount < environment.pool.limits.connectionsMax / 2 }
+    var mayRetainForDirectPath: Bool { mayRetainConnection && !environment.pool.hasSlotShortage }
 
     func pinOrRelease(_ connection: MariaDBConnection, retainingDiagnostics: @autoclosure () -> Bool) {
         // A connection that broke during the node's own queries is treated as if it had broken just after them. If it held state, it stays

@@ -404,8 +404,8 @@ struct StatementRunner {
         // ROW_COUNT() after a write is rare, and the direct path after a transaction is optional.
         let mayBeAsked =
             result.warningCount > 0 || !facts.isDisjoint(with: [.readsDiagnostics, .countsFoundRows])
-            || (statement.classification.isWrite || scope.state.isDriverClient && statement.classification.endsTransaction)
-                && connections.mayRetainConnection
+            || statement.classification.isWrite && connections.mayRetainConnection
+            || scope.state.isDriverClient && statement.classification.endsTransaction && connections.mayRetainForDirectPath
         connections.pinOrReleaseConnection(retainingDiagnostics: mayBeAsked)
         statement.onOutcome(.succeeded())
     }
