@@ -123,6 +123,10 @@ package import Replication
             guard done.position.sequence >= lowestUsablePosition.sequence else {
                 return fail("its copy is at \(done.position), and this node holds \(lowestUsablePosition) already")
             }
+            // A slave notices such a write only at its next check.
+            guard donor.role == .master || done.position.gtid?.serverID ?? 0 < WriterID.firstNonMasterServerID else {
+                return fail("its copy ends with \(done.position), which somebody wrote past its node")
+            }
             restore.finish(SnapshotSummary(bytes: done.bytes, digest: done.digest, position: done.position))
             // The remaining work does not need the donor.
             closeChannel()
