@@ -41,6 +41,9 @@ package import MariaDBConnector
         if !isChecking { checkForChanges {} }
     }
 
+    /// The first check replaces all connections. It runs now, before sessions have counts or warnings in them.
+    package func databaseOpened() { if lastChecksums == nil, !isChecking { checkForChanges {} } }
+
     /// Calls `done` once no connection with outdated privileges can be reused.
     func checkForChanges(_ done: @escaping @LoopActor () -> Void) {
         if hasCheckTimedOut {
@@ -70,9 +73,9 @@ package import MariaDBConnector
         isChecking = false
         hasCheckTimedOut = false
         if new == nil || new != lastChecksums {
+            invalidatesAtNextTick = invalidatesAtNextTick || lastChecksums != nil
             lastChecksums = new
             changeCount += 1
-            invalidatesAtNextTick = true
             privilegeGeneration.increment()
         }
         notifyWaiters()

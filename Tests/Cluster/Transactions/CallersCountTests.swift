@@ -30,15 +30,8 @@ extension ClusterTier {
             return driver
         }
 
-        /// A node replaces its connections at its first two checks of the grant tables, and the counts go with them.
-        private func waitForStablePool(of node: NodeProcess) throws {
-            let sql = "SELECT VARIABLE_VALUE >= 2 FROM information_schema.GLOBAL_STATUS WHERE VARIABLE_NAME = 'COM_CHECKSUM'"
-            try waitUntil("the node has checked the privileges twice") { try node.root(sql) == "1" }
-        }
-
         @Test func `the counts are exact on the master and within a transaction`() throws {
             try Cluster.runWithSchema(Self.schema) { cluster in
-                try waitForStablePool(of: cluster.master)
                 for (first, reader, value) in Self.cases {
                     #expect(try session(cluster.master, first).run(reader) == [value], "\(reader)")
                     let driver = try session(cluster.slave(1), "BEGIN", first)
@@ -50,7 +43,6 @@ extension ClusterTier {
 
         @Test func `a procedure replaces the count of found rows only by a query`() throws {
             try Cluster.runWithSchema(Self.schema) { cluster in
-                try waitForStablePool(of: cluster.master)
                 try session(cluster.slave(1), Self.query, "CALL idle()").refused(1105, "SELECT FOUND_ROWS()")
                 #expect(try session(cluster.slave(1), "SELECT 1", "CALL page()").run("SELECT FOUND_ROWS()") == ["7"])
                 let driver = try session(cluster.master, Self.query, "INSERT IGNORE INTO t (n) VALUES ('1x')", "CALL idle()")
@@ -80,7 +72,6 @@ extension ClusterTier {
 
         @Test func `DDL in a request does not hide its reads`() throws {
             try Cluster.runWithSchema(Self.schema) { cluster in
-                try waitForStablePool(of: cluster.master)
                 let requests = [
                     "INSERT INTO kept VALUES (ROW_COUNT()); ALTER TABLE t COMMENT 'a'", "CREATE OR REPLACE TABLE copy SELECT ROW_COUNT() AS n",
                 ]
