@@ -103,11 +103,11 @@ import SystemIO
         set { window.hasReaders = newValue }
     }
 
-    private var xaRecovery: XARecovery { context.replicationLog.xaRecovery }
+    private var crashRecovery: CrashRecovery { context.replicationLog.crashRecovery }
 
     /// The reason why the database must be replaced. The only voter with data serves all the same, because no other node can.
-    private var xaDifference: String? {
-        guard case .inconsistent(let why) = xaRecovery.verdict, !hasReplacedDivergedData else { return nil }
+    private var crashDifference: String? {
+        guard case .inconsistent(let why) = crashRecovery.verdict, !hasReplacedDivergedData else { return nil }
         return isTakingOver && context.membership.configuration.dataVoters.count == 1 ? nil : why
     }
 
@@ -132,7 +132,7 @@ import SystemIO
     package var databaseStartFailure: String?
     /// The reason the database cannot reach the end of the log, or nil if no problem is known.
     package var cannotApplyReason: String? {
-        applyFailure?.description ?? xaDifference ?? databaseStartFailure.map { "the database does not start: \($0.replacing("\n", with: " "))" }
+        applyFailure?.description ?? crashDifference ?? databaseStartFailure.map { "the database does not start: \($0.replacing("\n", with: " "))" }
     }
 
     /// Whether the appliers are skipping row errors on MEMORY tables that this node lost.
@@ -203,7 +203,8 @@ import SystemIO
 
     /// Reconciles the journal with the database, then starts applying.
     private func reconcile(_ positions: Applier.Positions, _ done: @escaping @LoopActor (String?) -> Void) {
-        if let why = xaDifference {
+        do throws(SystemError) { if positions.hasOwnTail { try crashRecovery.recoveryWroteToBinlog() } } catch { return done("\(error)") }
+        if let why = crashDifference {
             // An elected node ships its log, and then hands over.
             if !isTakingOver { onDiverged?(why) }
             return done(why)
@@ -223,7 +224,7 @@ import SystemIO
 
     private func repairBinlog(_ positions: Applier.Positions, _ done: @escaping @LoopActor (String?) -> Void) {
         // A slave's database does not sync each commit, so after a machine crash its tables may lack transactions that its binlog has.
-        let mayLackRows = context.directory.machineRestarted || xaRecovery.verdict == .binlogIsAhead
+        let mayLackRows = context.directory.machineRestarted || crashRecovery.verdict == .binlogIsAhead
         let isDoubtful = mayLackRows && positions.slave < positions.binlog && context.directory.state.inDoubtWritesEnd == nil
         guard isDoubtful || positions.hasOwnTail else { return alignJournal(positions, done) }
         // Trust the tables and replay the rest from the journal. The binlog must be reset first, or GTID strict mode would reject the
@@ -254,7 +255,7 @@ import SystemIO
             return done(why)
         }
         do throws(SystemError) {
-            if hasReplacedDivergedData || xaRecovery.verdict == .binlogIsAhead { try xaRecovery.databaseReconciled() }
+            if hasReplacedDivergedData || crashRecovery.verdict == .binlogIsAhead { try crashRecovery.databaseReconciled() }
             try context.directory.storeBootID()
             try context.directory.store(unsettled: nil)
             if context.directory.state.inDoubtDDLAfter ?? applied != applied { try context.directory.store(doubtAfter: nil) }

@@ -20,6 +20,8 @@ package import NodeConfig
     private let unloggedConnection: ControlConnection
     package let probe: DatabaseProbe
     package let appliedPosition = AppliedPosition()
+    /// Nil for an external database, which the node neither kills nor checks after a crash.
+    package let pendingDDL: PendingDDL?
     package let mayHaveTemporaryIndex = SharedFlag()
     /// Sessions set this on a slave, and the slave's role clears it twice a second.
     package let hasRecentReaders = SharedFlag()
@@ -29,6 +31,7 @@ package import NodeConfig
     private let dataDirectory: String
 
     package init(_ loop: EventLoop, _ settings: NodeSettings, directory: String) {
+        pendingDDL = settings.database.mode == .private ? PendingDDL(directory: directory) : nil
         self.loop = loop
         self.dataDirectory = directory
         isPrivate = settings.database.mode == .private

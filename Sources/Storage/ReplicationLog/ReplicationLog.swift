@@ -19,7 +19,7 @@ import SystemIO
     /// Nil unless the database is a replica of the journal, as on a slave and during a takeover.
     package private(set) var journal: Journal?
     package private(set) lazy var binlogPurge = BinlogPurge(self)
-    package private(set) lazy var xaRecovery: XARecovery = XARecovery(loop, database, directory, binlogDirectory: binlogDirectory, log: log)
+    package private(set) lazy var crashRecovery: CrashRecovery = CrashRecovery(loop, database, directory, binlogDirectory: binlogDirectory, log: log)
     let loop: EventLoop
     let log: NodeLog
     let directory: NodeDirectory

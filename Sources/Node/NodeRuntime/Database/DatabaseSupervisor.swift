@@ -61,13 +61,14 @@ import SessionRuntime
     var notReady: ReplyError? { blockingError.map { node.roles.current.activeRole?.notReady ?? $0 } }
     var healthProblems: [String?] {
         [ownTablesProblem, tableCheck.healthProblem, clusterSettings.healthProblem, node.clients.defaultsProblem]
-            + (node.roles.isMaster ? [xaProblem, database.sequenceProblem] : [])
+            + (node.roles.isMaster ? [crashProblem, database.sequenceProblem] : [])
     }
 
     /// Only a master that resumed without an election, or is the only voter with data, serves with this problem.
-    private var xaProblem: String? {
-        guard case .inconsistent(let why) = context.replicationLog.xaRecovery.verdict else { return nil }
-        return "This master may differ from its log: \(why). Do not end them here: run .switchover, after which this node rebuilds itself."
+    private var crashProblem: String? {
+        guard case .inconsistent(let why) = context.replicationLog.crashRecovery.verdict else { return nil }
+        let advice: String = context.directory.state.inDoubtXIDs == nil ? "Run" : "Do not end them here: run"
+        return "This master may differ from its log: \(why). \(advice) .switchover, after which this node rebuilds itself."
     }
 
     /// Creates the `DatabaseServer`. On failure, it begins to shut the node down with an error and returns false.
@@ -96,8 +97,8 @@ import SessionRuntime
             self.version = version
             driftMonitor.serverStarted()
             // Without another copy, a restart is the operator's way to end a report. If that cannot be stored, the report stays.
-            if context.membership.configuration.members.count == 1 { try? context.replicationLog.xaRecovery.databaseReconciled() }
-            context.replicationLog.xaRecovery.databaseStarted()
+            if context.membership.configuration.members.count == 1 { try? context.replicationLog.crashRecovery.databaseReconciled() }
+            context.replicationLog.crashRecovery.databaseStarted()
             node.clients.databaseStarted()
             connect(to: database.administratorTarget)
             checkServer()
@@ -225,7 +226,7 @@ import SessionRuntime
             done: nextStep { [self] outcome in
                 switch outcome {
                 case .ready(let position):
-                    context.replicationLog.xaRecovery.check(
+                    context.replicationLog.crashRecovery.check(
                         isMaster: role == .master,
                         done: nextStep { [self] problem in
                             if let problem { return retryPreparation(problem) }

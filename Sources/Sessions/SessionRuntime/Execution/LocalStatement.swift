@@ -1,4 +1,5 @@
 import ClusterModel
+import LocalDatabase
 import MariaDBConnector
 import SessionMachine
 import StatementGate
@@ -16,6 +17,9 @@ struct LocalStatement {
     var unknownTableError: ReplyError?
     var options = RunOptions()
     var hasPassedFailoverChecks: Bool = false
+    /// Whether `DDLRecorder` has examined the statement, and the record that it has made, if any.
+    var isCheckedForDDL: Bool = false
+    var pendingDDL: PendingDDL.Entry?
     /// It is nil until `CallersCountCheck` has run.
     var countsReadByRoutines: EarlierCounts?
     /// The SET that undoes the statement's pinned values.

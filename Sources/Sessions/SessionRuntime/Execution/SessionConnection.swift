@@ -309,6 +309,8 @@ final class SessionConnection {
         let connection = lease.connection
         let mayCommit = lease.mayCommit && !connection.upload.isActive && (environment.commitsWaitForQuorum || connection.transaction != nil)
         if !mayCommit || lease.replyStream?.isReadQuery == true { environment.pool.kill(connection.connectionID) }
-        if mayCommit { orphanRunningCommit() } else { discardWithSessionState(connection) }
+        guard !mayCommit else { return orphanRunningCommit() }
+        discardWithSessionState(connection)
+        DDLRecorder(environment: environment).connectionEnded(lease)
     }
 }

@@ -1,6 +1,7 @@
 import Authentication
 import ClusterModel
 import EventLoop
+import LocalDatabase
 import MariaDBConnector
 import MySQLProtocol
 import NodeConfig
@@ -38,6 +39,11 @@ struct StatementRunner {
         }
         guard environment.role == .master else { return prepareBinlogAndExecute(statement, lease) }
         if let text = statement.classification.dynamicText { return resolveDynamicSQL(text, statement, lease) }
+        if case let recorder = DDLRecorder(environment: environment), recorder.isNeeded(for: statement) {
+            return recorder.record(statement, lease, mode: connections.lexicalMode) { result in
+                do throws(ReplyError) { run(try result.get(), lease) } catch { refuse(statement, error) }
+            }
+        }
         let determinism: Determinism? = statement.classification.needsDeterminismCheck ? statement.classification.determinism : nil
         guard let determinism, determinism.engineInsertionOffset != nil || !determinism.tablePreconditions.isEmpty else {
             let facts = statement.classification.sessionFacts
@@ -194,6 +200,7 @@ struct StatementRunner {
         var prepared = statement
         if environment.role == .master, scope.state.isDriverClient { prepared.unpinSQL = pinValues(of: statement, on: connection) }
         let probe: InsertIDProbe? = prepared.unpinSQL == nil ? connections.makeInsertIDProbe(for: statement.statement) : nil
+        if let entry = statement.pendingDDL { lease.pendingDDL = entry }
         connection.execute(statement.statement.sql, as: statement.statement.form, awaitReply(to: prepared, lease, probe))
         probe?.send(on: connection)
     }
@@ -218,6 +225,7 @@ struct StatementRunner {
     }
 
     private func replyEnded(_ statement: LocalStatement, _ end: ReplyStream.End, _ stream: ReplyStream, _ lease: ConnectionLease) {
+        if lease.pendingDDL != nil { DDLRecorder(environment: environment).replyEnded(end, lease) }
         if case .success = end { connections.recordInsertID(stream.insertID, of: statement.statement) }
         let ids: TransactionIDRecorder = TransactionIDRecorder(scope: scope, connections: connections, lease: lease)
         guard let plan = statement.transactionIDPlan else {
@@ -552,7 +560,7 @@ struct StatementRunner {
 }
 
 extension SessionEnvironment {
-    fileprivate var routineGeneration: Int { sharedState.routineGeneration + conditions.roleChangeCount }
+    var routineGeneration: Int { sharedState.routineGeneration + conditions.roleChangeCount }
     /// Whether a read may run again after its connection broke: only if it was never sent, or if the whole database stopped.
     /// In any other case the read may have been killed on purpose.
     func mayRetryRead(_ kind: Classification, after error: DatabaseError) -> Bool {

@@ -48,7 +48,7 @@ import Telemetry
             context.appliedPosition, context.encryption, connectionsMax: settings.pool.connectionsMax,
             outputBytes: settings.limits.totalOutputBytesMax,
             loops: threads.clientThreads.count, writeGate: context.writeGate, mayHaveTemporaryIndex: context.database.mayHaveTemporaryIndex,
-            hasRecentReaders: context.database.hasRecentReaders)
+            hasRecentReaders: context.database.hasRecentReaders, pendingDDL: context.database.pendingDDL)
         privilegeWatch = PrivilegeWatch(context.loop, sharedState.privilegeGeneration)
         viewDetector = SessionViewDetector(context.database.control, sharedState.sessionViewFlag)
         loginQueue = LoginQueue(context, privilegeWatch, sharedState.privilegeGeneration)
@@ -182,6 +182,7 @@ import Telemetry
             grantingAccount: context.database.server?.grantingLogin)
         loginQueue.setDatabaseTarget(target)
         broadcast { $0.use(database) }
+        privilegeWatch.databaseOpened()
     }
 
     /// Stops running clients' statements until `openDatabase` is called.

@@ -68,6 +68,7 @@ package final class SessionEnvironment {
     let orphanedCommits: OrphanedCommits
     let statefulRoutines: StatefulRoutines
     let variableAssigningRoutines: StatefulRoutines
+    let definingRoutines: StatefulRoutines
     private let objectCatalog: ObjectCatalog
     private var generationWithoutCountReaders: Int?
     /// The loop time at which the current switchover began, if there is one.
@@ -100,6 +101,7 @@ package final class SessionEnvironment {
         orphanedCommits = OrphanedCommits(pool)
         statefulRoutines = StatefulRoutines(administratorConnection, leaving: .any)
         variableAssigningRoutines = StatefulRoutines(administratorConnection, leaving: .userVariable)
+        definingRoutines = StatefulRoutines(administratorConnection, leaving: .definitions)
         objectCatalog = ObjectCatalog(administratorConnection)
         authenticator = Authenticator(
             nodeView, common.slots, services.logins, pool: pool, lookups: administratorConnection, rights: common.privilegeGeneration)

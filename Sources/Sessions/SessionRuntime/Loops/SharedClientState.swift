@@ -19,6 +19,7 @@ package final class SharedClientState: Sendable {
     let sessions = SessionDirectory()
     let insertDelay = InsertDelay()
     let writeGate: WriteGate
+    let pendingDDL: PendingDDL?
     let mayHaveTemporaryIndex: SharedFlag, hasRecentReaders: SharedFlag
     private let schemaChangeCount = Atomic<Int>(0)
     private let routineChangeCount = Atomic<Int>(0)
@@ -35,8 +36,9 @@ package final class SharedClientState: Sendable {
     package init(
         _ applied: AppliedPosition, _ encryption: Encryption = Encryption(nil, isRequired: false), connectionsMax: Int, outputBytes: Int,
         loops: Int = 1, writeGate: WriteGate = WriteGate(), mayHaveTemporaryIndex: SharedFlag = SharedFlag(),
-        hasRecentReaders: SharedFlag = SharedFlag()
+        hasRecentReaders: SharedFlag = SharedFlag(), pendingDDL: PendingDDL? = nil
     ) {
+        self.pendingDDL = pendingDDL
         self.writeGate = writeGate
         self.mayHaveTemporaryIndex = mayHaveTemporaryIndex
         self.hasRecentReaders = hasRecentReaders

@@ -1,11 +1,16 @@
 import EventLoop
 import MariaDBConnector
 
-/// Finds the stored routines that may leave state in a connection without the server reporting it, such as a user variable or a lock.
+/// Finds the stored routines that may leave state without the server reporting it, such as a user variable, a lock or a new definition.
 final class StatefulRoutines {
     /// The state of interest, as a regular expression for a routine's body.
     enum State: String {
         case any = "@|get_lock|temporary|prepare|execute|transaction[[:space:]]+(isolation|read)|nextval|next[[:space:]]+value|sys`?[.]"
+        /// DDL or an account statement, or dynamic SQL that may be one.
+        case definitions = """
+            (?<![[:alnum:]_$])((create|drop)(?![[:space:]]+temporary[[:space:]])|alter|truncate(?![[:space:]]*[(])|rename|grant|revoke\
+            |set[[:space:]]+(password|default)|execute)(?![[:alnum:]_$])
+            """
         /// An assignment by `SET`, `:=`, `INTO` or an output parameter.
         case userVariable = """
             (?<!@)@[^@=;]{1,66}:=|(set|diagnostics|condition[[:space:]]+[^[:space:]]+|,)[[:space:]]*@[[:alnum:]_$.`]+[[:space:]]*=\
@@ -31,6 +36,7 @@ final class StatefulRoutines {
         let rest =
             switch state {
             case .any: "UNION SELECT name FROM mysql.proc WHERE db = 'sys' AND type = 'PROCEDURE'"
+            case .definitions: ""
             case .userVariable:
                 "WHERE name NOT REGEXP '[^ -~]' AND name IN (SELECT name FROM mysql.proc WHERE type <> 'PROCEDURE')"
             }

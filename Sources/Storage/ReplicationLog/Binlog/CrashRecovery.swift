@@ -8,8 +8,8 @@ import MariaDBConnector
 import NodeLogging
 package import SystemIO
 
-/// Finds out whether a crash has left InnoDB and the binlog of a private database in disagreement about XA transactions. See `XAHistory`.
-@LoopActor package final class XARecovery {
+/// Finds out whether a crash has left the tables and the binlog of a private database in disagreement. See `XAHistory` and `PendingDDL`.
+@LoopActor package final class CrashRecovery {
     package enum Verdict: Equatable, Sendable {
         case consistent
         /// A slave's tables lack the last group of its binlog, which it must apply again.
@@ -41,21 +41,29 @@ package import SystemIO
     private var isFormerMaster: Bool { directory.state.inDoubtWritesEnd != nil }
 
     package var verdict: Verdict {
-        guard let listed = directory.state.inDoubtXIDs else { return isBinlogAhead ? .binlogIsAhead : .consistent }
-        return .inconsistent("after a crash, its tables and its binlog may disagree about the XA transactions \(listed)")
+        if let listed = directory.state.inDoubtXIDs {
+            return .inconsistent("after a crash, its tables and its binlog may disagree about the XA transactions \(listed)")
+        }
+        guard database.pendingDDL?.isInDoubt == true else { return isBinlogAhead ? .binlogIsAhead : .consistent }
+        return .inconsistent("its database ended during DDL or an account statement, which may have taken effect without being logged")
     }
 
     package func databaseStarted() {
         startCount += 1
         isBinlogAhead = false
+        database.pendingDDL?.databaseStarted()
         isDue = database.isPrivate && (database.server?.startedAfterCrash == true || isFormerMaster)
     }
 
     /// Call this when the database is known to match the log, or is the only copy.
     package func databaseReconciled() throws(SystemError) {
         isBinlogAhead = false
+        database.pendingDDL?.clear()
         try directory.store(inDoubtXIDs: nil)
     }
+
+    /// Call this if the server's recovery has logged a statement. On a former master, it has then completed DDL that the cluster does not have.
+    package func recoveryWroteToBinlog() throws(SystemError) { if isFormerMaster { try database.pendingDDL?.recordDoubt() } }
 
     /// Sets the verdict, once for each start of the database. `done` receives an error message or nil.
     package func check(isMaster: Bool, done: @escaping @LoopActor (String?) -> Void) {

@@ -1,0 +1,74 @@
+import ClusterModel
+import EventLoop
+import LocalDatabase
+import MariaDBConnector
+import MySQLProtocol
+import SessionMachine
+import StatementGate
+import SystemIO
+
+/// Keeps a master's statement in `PendingDDL` for as long as it may have taken effect without being logged.
+struct DDLRecorder {
+    private static let definingClasses: StatementClasses = [
+        StatementClasses(.tableDefinition), StatementClasses(.drop), StatementClasses(.databaseDefinition), StatementClasses(.accounts),
+        StatementClasses(.opaque),
+    ]
+    private static let lostStatementPollMs: Int = 200
+
+    let environment: SessionEnvironment
+
+    /// Whether `record` has anything to do.
+    func isNeeded(for statement: LocalStatement) -> Bool {
+        (!statement.classification.classes.isDisjoint(with: Self.definingClasses) || statement.classification.sessionFacts.contains(.callsRoutine))
+            && !statement.isCheckedForDDL && statement.statement.form.executesStatement && environment.sharedState.pendingDDL != nil
+    }
+
+    /// Calls `done` with the statement to run, unless the lease ends first.
+    func record(
+        _ statement: LocalStatement, _ lease: ConnectionLease, mode: LexicalMode, done: @escaping (Result<LocalStatement, ReplyError>) -> Void
+    ) {
+        var checked: LocalStatement = statement
+        checked.isCheckedForDDL = true
+        mayDefine(statement.statement, mode: mode) { mayDefine in
+            guard lease.isActive else { return }
+            guard mayDefine, let pending = environment.sharedState.pendingDDL else { return done(.success(checked)) }
+            pending.begin(on: environment.loop) { result in
+                guard lease.isActive else { return }
+                checked.pendingDDL = try? result.get()
+                done(result.map { _ in checked }.mapError { ReplyError(.notReady, "this was not run, because the node cannot record it: \($0)") })
+            }
+        }
+    }
+
+    private func mayDefine(_ statement: Statement, mode: LexicalMode, _ done: @escaping (Bool) -> Void) {
+        guard statement.classification.classes.isDisjoint(with: Self.definingClasses) else {
+            let words: String = statement.classification.statementCount == 1 ? SQLText.firstWords(2, of: statement.sql) : ""
+            return done(words != "CREATE TEMPORARY" && words != "DROP TEMPORARY")
+        }
+        // The text of an EXECUTE does not name the routine.
+        let identifiers: Set<String>? =
+            statement.classification.sessionFacts.contains(.executesPrepared) ? nil : SessionFunctions.identifiers(in: statement.sql, mode: mode)
+        environment.definingRoutines.names(generation: environment.routineGeneration) { names in
+            guard let names else { return done(true) }
+            done(identifiers.map { !names.isDisjoint(with: $0) } ?? !names.isEmpty)
+        }
+    }
+
+    /// The server logs a statement before it replies.
+    func replyEnded(_ end: ReplyStream.End, _ lease: ConnectionLease) {
+        if case .failure(let error) = end, error.lostConnection { connectionEnded(lease) } else { lease.pendingDDL.take()?.end() }
+    }
+
+    func connectionEnded(_ lease: ConnectionLease) {
+        if let entry = lease.pendingDDL.take() { awaitEnd(of: entry, thread: lease.connection.connectionID) }
+    }
+
+    /// A statement outlives its connection. If the database ends first, the query fails or the entry has expired, and the doubt stays.
+    private func awaitEnd(of entry: PendingDDL.Entry, thread: UInt) {
+        environment.administratorConnection.query("SELECT COUNT(*) FROM information_schema.PROCESSLIST WHERE ID = \(thread)") { result in
+            guard case .success(let found) = result else { return }
+            guard found.firstField != "0" else { return entry.end() }
+            environment.loop.after(milliseconds: Self.lostStatementPollMs) { awaitEnd(of: entry, thread: thread) }
+        }
+    }
+}

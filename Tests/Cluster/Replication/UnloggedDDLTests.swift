@@ -1,0 +1,90 @@
+import ClusterHarness
+import Glibc
+import Testing
+
+extension ClusterTier {
+    /// DDL takes effect before it is logged. Behind commits that wait for a quorum, it may never reach the binlog.
+    @Suite struct UnloggedDDLTests {
+        private static let schema = [
+            "CREATE TABLE t (i INT PRIMARY KEY)", "CREATE TABLE kept (i INT PRIMARY KEY) SELECT 1 AS i", "CREATE PROCEDURE wipe() TRUNCATE kept",
+            "CREATE PROCEDURE outer_wipe() CALL wipe()", "CREATE PROCEDURE add_row() INSERT INTO kept VALUES (2)",
+        ]
+
+        private func run(_ body: (Cluster) throws -> Void) throws {
+            // The master must not step down by itself while its slaves are held.
+            try Cluster.runWithSchema(Self.schema, ["failover": #"{"mode": "automatic", "electionTimeoutMs": 3000}"#]) { cluster in
+                try waitUntil("all vote") { try cluster.nodes.allSatisfy { try $0.status("members") == "1=voter 2=voter 3=voter" } }
+                try body(cluster)
+            }
+        }
+
+        /// The first commit waits for a quorum, and the second holds the binlog's lock until the first is done.
+        private func replaceMaster(of cluster: Cluster, during statement: @escaping @Sendable () -> Void, showing text: String) throws {
+            let master = cluster.master
+            var clients: [Background<Void>] = []
+            for slave in cluster.slaves { try slave.hold() }
+            for value in 1...2 {
+                let before = try master.root("SELECT @@gtid_binlog_pos")
+                clients.append(
+                    Background { [port = master.port] in _ = try? Client(port: port, timeout: 30).run("INSERT INTO d.t VALUES (\(value))") })
+                try waitUntil("the commit is logged") { try master.root("SELECT @@gtid_binlog_pos") != before }
+            }
+            clients.append(Background(statement))
+            let waiting = "SELECT COUNT(*) FROM information_schema.PROCESSLIST WHERE INFO LIKE '\(text)%' AND TIME_MS > 500"
+            try waitUntil("the statement waits") { try master.root(waiting) == "1" }
+            try master.killDatabase()
+            master.kill()
+            for slave in cluster.slaves { slave.signal(SIGCONT) }
+            for client in clients { try client.value() }
+            _ = try cluster.waitForLeader()
+            try master.launch()
+            try requireSame(cluster)
+        }
+
+        private func requireSame(_ cluster: Cluster) throws {
+            try waitUntil("all is well", within: 90) { cluster.nodes.allSatisfy { $0.health?.hasPrefix("All is well") == true } }
+            try cluster.requireSameEverywhere()
+            for node in cluster.nodes {
+                #expect(try node.root("SELECT * FROM d.kept") == "1")
+                #expect(try node.root("SELECT COUNT(*) FROM mysql.global_priv WHERE User = 'late'") == "0")
+            }
+        }
+
+        @Test(arguments: [("TRUNCATE kept", "TRUNCATE"), ("CALL outer_wipe()", "TRUNCATE"), ("CREATE USER late", "CREATE USER")])
+        func `a master that dies before it has logged DDL is rebuilt`(sql: String, shown: String) throws {
+            try run { cluster in
+                nonisolated(unsafe) let driver = try Driver(cluster.master, database: "d")
+                try replaceMaster(of: cluster, during: { _ = try? driver.run(sql) }, showing: shown)
+            }
+        }
+
+        @Test func `so is one whose recovery completes DDL that no client has sent`() throws {
+            try run { cluster in
+                nonisolated(unsafe) let master = cluster.master
+                try replaceMaster(of: cluster, during: { _ = try? master.root("ALTER TABLE d.kept ADD extra INT DEFAULT 91") }, showing: "ALTER")
+            }
+        }
+
+        @Test func `DDL that has ended, and a routine without DDL, cause no rebuild`() throws {
+            try run { cluster in
+                nonisolated(unsafe) let driver = try Driver(cluster.master, database: "d")
+                try driver.refused(1050, "CREATE TABLE t (i INT PRIMARY KEY)")
+                try driver.run("ALTER TABLE t COMMENT 'done'")
+                // The connection of this statement is killed while it waits for a lock.
+                let (holder, waiter) = (try Driver(cluster.master, database: "d"), try cluster.master.connect())
+                for sql in ["BEGIN", "SELECT * FROM t"] { try holder.run(sql) }
+                try waiter.send("TRUNCATE d.t\n")
+                let thread = try waitFor("it waits") {
+                    Int(try cluster.master.root("SELECT ID FROM information_schema.PROCESSLIST WHERE STATE LIKE '%metadata lock'"))
+                }
+                try cluster.master.root("KILL \(thread)")
+                #expect(try waiter.reply().error != nil)
+                try holder.run("COMMIT")
+                try waitUntil("the record is cleared") { Processes.shell("cat \(cluster.master.data)/pending-ddl").output == "0" }
+                try cluster.waitForSlaves()
+                try replaceMaster(of: cluster, during: { _ = try? driver.run("CALL add_row()") }, showing: "INSERT INTO kept")
+                #expect(!cluster.master.logText.contains("taking a snapshot"))
+            }
+        }
+    }
+}
