@@ -64,6 +64,7 @@ import SystemIO
         replica.onAppliedPositionMoved = { [weak self] in self?.appliedPositionMoved() }
         replica.onApplyingStarted = { $0(nil) }
         replica.isTakingOver = true
+        replica.isIrreplaceable = false
         if context.isRelayingLog {
             let elections: ElectionDriver = delegate.elections
             relay = LogRelay(
@@ -79,6 +80,11 @@ import SystemIO
 
     /// The reason this elected node cannot serve clients, or nil if no problem is known.
     package var cannotServeReason: String? { replica.cannotApplyReason }
+    /// Whether the takeover waits because a crash may have left the database different from its log.
+    package var waitsForCrashDoubt: Bool { replica.crashDifference != nil }
+
+    /// Lets the takeover go on. The master's `health` then reports the doubt.
+    package func acceptCrashDoubt() { replica.isIrreplaceable = true }
 
     /// Whether the database has more to apply than the epoch marker, after a time in which a healthy one would have applied all.
     var hasBacklog: Bool { isStillSlave && checksWithBacklog >= 2 }

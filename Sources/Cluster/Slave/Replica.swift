@@ -105,10 +105,13 @@ import SystemIO
 
     private var crashRecovery: CrashRecovery { context.replicationLog.crashRecovery }
 
-    /// The reason why the database must be replaced. The only voter with data serves all the same, because no other node can.
-    private var crashDifference: String? {
+    /// Whether this elected node has found that it cannot hand over.
+    package var isIrreplaceable: Bool = false
+
+    /// The reason why the database must be replaced. An elected node serves all the same if no other node can.
+    package var crashDifference: String? {
         guard case .inconsistent(let why) = crashRecovery.verdict, !hasReplacedDivergedData else { return nil }
-        return isTakingOver && context.membership.configuration.dataVoters.count == 1 ? nil : why
+        return isTakingOver && (isIrreplaceable || context.membership.configuration.dataVoters.count == 1) ? nil : why
     }
 
     var hasPartialBinlog: Bool { binlog.isPartial }

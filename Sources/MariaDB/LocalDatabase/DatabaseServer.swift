@@ -68,6 +68,8 @@ import TLS
     package private(set) var crashCount = 0
     /// Whether the private server's last start followed an unclean shutdown.
     package private(set) var startedAfterCrash = false
+    /// Whether the private server is down after a clean shutdown.
+    package var hasStoppedCleanly: Bool { access(pidFile, F_OK) != 0 }
     /// mariadbd removes this file when it shuts down cleanly.
     private let pidFile: String
     private let serverFactory: (@LoopActor (DatabaseServer, StartParameters) -> PrivateServer)?

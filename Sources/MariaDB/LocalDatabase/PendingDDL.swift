@@ -22,6 +22,9 @@ package final class PendingDDL: Sendable {
 
         deinit { if !isInFlight { end() } }
 
+        /// Whether the run of the database that got the statement is over.
+        package var isExpired: Bool { owner?.state.withLock(\.databaseRun) != databaseRun }
+
         /// Call this once the statement is known to be in the binlog, or to have had no effect.
         package func end() {
             owner?.statementEnded(in: databaseRun)
@@ -29,27 +32,35 @@ package final class PendingDDL: Sendable {
         }
     }
 
+    private enum Mark: UInt8 {
+        case none = 0x30, pending, inDoubt
+    }
+
     private struct State {
         var descriptor: Int32 = -1
         var count: Int = 0
         var databaseRun: Int = 0
+        var isDatabaseUp: Bool = false
         var isInDoubt: Bool = false
+        /// The number of times that the file has been cleared, and its value when the last completed sync began.
+        var clearCount: Int = 0
+        var syncedAtClearCount: Int?
+
+        var mark: Mark { isInDoubt ? .inDoubt : count > 0 ? .pending : .none }
     }
 
     private static let queue: DispatchQueue = DispatchQueue(label: "ddbnode.pending-ddl")
-    private static let nonePending: UInt8 = UInt8(ascii: "0"), somePending: UInt8 = UInt8(ascii: "1")
 
     private let directory: String
     private let state: Mutex<State> = Mutex(State())
 
     init(directory: String) {
         self.directory = directory
-        // A file that cannot be read counts as a doubt.
-        let isInDoubt: Bool
-        do throws(SystemError) { isInDoubt = try FileIO.readAll(path, bytesMax: 1).map { $0 != [Self.nonePending] && !$0.isEmpty } ?? false } catch {
-            isInDoubt = true
+        let mark: Mark
+        do throws(SystemError) { mark = try FileIO.readAll(path, bytesMax: 1)?.first.map { Mark(rawValue: $0) ?? .pending } ?? .none } catch {
+            mark = .pending
         }
-        state.withLock { $0.isInDoubt = isInDoubt }
+        state.withLock { $0 = State(count: mark == .pending ? 1 : 0, isInDoubt: mark == .inDoubt) }
     }
 
     deinit { state.withLock { if $0.descriptor >= 0 { close($0.descriptor) } } }
@@ -87,7 +98,20 @@ package final class PendingDDL: Sendable {
             state.isInDoubt = state.isInDoubt || state.count > 0
             state.count = 0
             state.databaseRun += 1
+            state.isDatabaseUp = true
             try? store(&state)
+        }
+    }
+
+    /// A clean shutdown aborts or logs every statement. It says nothing about an earlier run that has crashed.
+    package func databaseEnded(cleanly: Bool) {
+        state.withLock { state in
+            state.databaseRun += 1
+            if cleanly, state.isDatabaseUp {
+                state.count = 0
+                try? store(&state)
+            }
+            state.isDatabaseUp = false
         }
     }
 
@@ -96,20 +120,22 @@ package final class PendingDDL: Sendable {
         try storeDurably()
     }
 
-    /// Call this when the database is known to match the log, or is the only copy.
-    package func clear() {
+    /// Call this when the database is known to match the log, or its operator has been told.
+    package func clearDoubt() {
         state.withLock { state in
-            state = State(descriptor: state.descriptor, databaseRun: state.databaseRun + 1)
+            state.isInDoubt = false
             try? store(&state)
         }
     }
 
     private func storeDurably() throws(SystemError) {
-        let descriptor: Int32 = try state.withLock { (state) throws(SystemError) in
+        let before: State = try state.withLock { (state) throws(SystemError) in
             try store(&state)
-            return state.descriptor
+            return state
         }
-        guard fdatasync(descriptor) == 0 else { throw SystemError("fdatasync \(path)") }
+        guard before.syncedAtClearCount != before.clearCount else { return }
+        guard fdatasync(before.descriptor) == 0 else { throw SystemError("fdatasync \(path)") }
+        if before.mark != .none { state.withLock { $0.syncedAtClearCount = before.clearCount } }
     }
 
     private func store(_ state: inout State) throws(SystemError) {
@@ -122,7 +148,8 @@ package final class PendingDDL: Sendable {
             }
             state.descriptor = descriptor
         }
-        var byte: UInt8 = state.isInDoubt || state.count > 0 ? Self.somePending : Self.nonePending
+        if state.mark == .none { state.clearCount += 1 }
+        var byte: UInt8 = state.mark.rawValue
         guard pwrite(state.descriptor, &byte, 1, 0) == 1 else { throw SystemError("write \(path)") }
     }
 }

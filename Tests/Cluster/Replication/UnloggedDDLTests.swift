@@ -50,7 +50,10 @@ extension ClusterTier {
             }
         }
 
-        @Test(arguments: [("TRUNCATE kept", "TRUNCATE"), ("CALL outer_wipe()", "TRUNCATE"), ("CREATE USER late", "CREATE USER")])
+        @Test(arguments: [
+            ("TRUNCATE kept", "TRUNCATE"), ("CALL outer_wipe()", "TRUNCATE"), ("CREATE USER late", "CREATE USER"),
+            ("CALL sys.execute_prepared_stmt('TRUNCATE d.kept')", "TRUNCATE"),
+        ])
         func `a master that dies before it has logged DDL is rebuilt`(sql: String, shown: String) throws {
             try run { cluster in
                 nonisolated(unsafe) let driver = try Driver(cluster.master, database: "d")
@@ -62,6 +65,55 @@ extension ClusterTier {
             try run { cluster in
                 nonisolated(unsafe) let master = cluster.master
                 try replaceMaster(of: cluster, during: { _ = try? master.root("ALTER TABLE d.kept ADD extra INT DEFAULT 91") }, showing: "ALTER")
+            }
+        }
+
+        /// Returns the sessions that hold the lock and wait for it.
+        private func beginBlockedDDL(on master: NodeProcess) throws -> [Any] {
+            let (holder, waiter) = (try Driver(master, database: "d"), try master.connect())
+            for sql in ["BEGIN", "SELECT * FROM t"] { try holder.run(sql) }
+            try waiter.send("ALTER TABLE d.t ADD j INT\n")
+            try waitUntil("it waits") { try master.root("SHOW PROCESSLIST").contains("metadata lock") }
+            return [holder, waiter]
+        }
+
+        @Test func `a master whose failover is paused serves after a crash during DDL, and says so until it is rebuilt`() throws {
+            try run { cluster in
+                let master = cluster.master
+                try master.connect().ok(".pause")
+                let sessions = try beginBlockedDDL(on: master)
+                try master.killDatabase()
+                master.kill()
+                withExtendedLifetime(sessions) {}
+                try master.launch()
+                try waitUntil("it serves, and reports the doubt", within: 60) { master.health?.contains("This master may differ") == true }
+                try master.connect().ok("INSERT INTO d.t VALUES (1)")
+                try master.connect().ok(".resume")
+                try cluster.switchOver(to: cluster.slave(1))
+                try requireSame(cluster)
+                #expect(master.logText.contains("taking a snapshot"))
+            }
+        }
+
+        @Test(arguments: [false, true]) func `a single node reports a crash during DDL until its next start, and no clean stop`(isCrash: Bool) throws
+        {
+            try Cluster.run(slaves: 0, ["shutdown": #"{"drainMs": 100}"#]) { cluster in
+                let master = cluster.master
+                for sql in ["CREATE DATABASE d", "CREATE TABLE d.t (i INT PRIMARY KEY)"] { try master.connect().ok(sql) }
+                let sessions = try beginBlockedDDL(on: master)
+                if isCrash {
+                    try master.killDatabase()
+                    master.kill()
+                } else {
+                    try master.stop()
+                }
+                withExtendedLifetime(sessions) {}
+                for isReported in [isCrash, false] {
+                    try master.launch()
+                    try master.waitUntilServing()
+                    #expect(try master.status("health").contains("may differ from its log") == isReported)
+                    try master.stop()
+                }
             }
         }
 

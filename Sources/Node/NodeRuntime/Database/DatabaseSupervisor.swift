@@ -64,9 +64,12 @@ import SessionRuntime
             + (node.roles.isMaster ? [crashProblem, database.sequenceProblem] : [])
     }
 
-    /// Only a master that resumed without an election, or is the only voter with data, serves with this problem.
+    /// Only a master that no other node could replace serves with this problem.
     private var crashProblem: String? {
         guard case .inconsistent(let why) = context.replicationLog.crashRecovery.verdict else { return nil }
+        if context.directory.state.inDoubtXIDs == nil, context.membership.configuration.members.count == 1 {
+            return "This master may differ from its log: \(why). Check that statement, make a new base backup, and restart the node."
+        }
         let advice: String = context.directory.state.inDoubtXIDs == nil ? "Run" : "Do not end them here: run"
         return "This master may differ from its log: \(why). \(advice) .switchover, after which this node rebuilds itself."
     }
@@ -103,12 +106,16 @@ import SessionRuntime
             connect(to: database.administratorTarget)
             checkServer()
         case .down(let reason):
+            database.pendingDDL?.databaseEnded(cleanly: false)
             blockClients(ReplyError(.databaseDown, "the database of node \(context.id) is down (\(reason)); try again shortly"))
             node.roles.current.activeRole?.databaseIsDown()
             connect(to: nil)
         case .failed(let reason): if node.roles.current.activeRole?.databaseFailed(reason) != true { node.fail(reason) }
-        case .halted: onHalted()
+        case .halted:
+            database.pendingDDL?.databaseEnded(cleanly: false)
+            onHalted()
         case .stopped:
+            database.pendingDDL?.databaseEnded(cleanly: database.server?.hasStoppedCleanly == true)
             context.replicationLog.syncBinlog()
             onStopped()
         }

@@ -13,6 +13,8 @@ import PeerTransport
 /// immediate. Writes that only this database has were never acknowledged, and are rolled back as after any failover.
 @LoopActor final class UnhealthyMasterHandover {
     private static let retryMs = 2000
+    /// The time for which an elected node that may differ from its log waits for a node to hand over to.
+    private static let successorWaitMs: Int = 30_000
 
     private unowned let node: any NodeServices
     private let changes: MasterChanges
@@ -21,6 +23,7 @@ import PeerTransport
     private var lastOfferMs: Int?
     private var hasTriedSwitchover = false
     private var hasReportedNoCandidate = false
+    private var lacksSuccessorSinceMs: Int?
 
     init(_ node: any NodeServices, _ changes: MasterChanges) {
         self.node = node
@@ -36,6 +39,7 @@ import PeerTransport
 
     /// Call this every half second.
     func handOverIfUnhealthy() {
+        acceptCrashDoubtIfIrreplaceable()
         guard let (state, reason) = databaseFailure else {
             handOverIfBehind()
             return resetAfterRecovery()
@@ -54,6 +58,18 @@ import PeerTransport
         context.log.logAndAudit(
             "handing over to a node whose database works", ["to": "\(bestCandidate.id)@\(bestCandidate.address)", "why": reason], as: .warning)
         node.elections.handOver(to: bestCandidate.id, waitedMs: context.probe.unansweredPingMs, trouble: reason)
+    }
+
+    /// The doubt concerns only statements that were never answered, so it does not justify a cluster without a master.
+    private func acceptCrashDoubtIfIrreplaceable() {
+        guard let master = node.roles.current.master, let takeover = master.takeover, takeover.waitsForCrashDoubt else {
+            return lacksSuccessorSinceMs = nil
+        }
+        let nowMs: Int = EventLoop.nowMs()
+        lacksSuccessorSinceMs = master.candidates.best == nil ? lacksSuccessorSinceMs ?? nowMs : nil
+        if !context.hasAutomaticFailover || changes.failoverPause.isPaused || nowMs - (lacksSuccessorSinceMs ?? nowMs) >= Self.successorWaitMs {
+            takeover.acceptCrashDoubt()
+        }
     }
 
     /// Among nodes with the same log, the one that has applied it serves soonest. A node that an operator has chosen stays.

@@ -18,6 +18,8 @@ final class ConnectionLease {
     /// The connection's variables before the statement, by which the node sees whether a routine changed any.
     var variablesBefore: [String: String] = [:]
     var sqlModeBefore: String?
+    /// Whether a kill has arrived. It may have found the connection idle, because the statement still waited for a check.
+    var wasInterrupted: Bool = false
     /// The record of the statement that was sent, if it may be DDL.
     var pendingDDL: PendingDDL.Entry? { didSet { pendingDDL?.isInFlight = true } }
     /// The reply that is being received.

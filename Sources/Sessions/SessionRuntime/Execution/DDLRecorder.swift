@@ -42,8 +42,9 @@ struct DDLRecorder {
 
     private func mayDefine(_ statement: Statement, mode: LexicalMode, _ done: @escaping (Bool) -> Void) {
         guard statement.classification.classes.isDisjoint(with: Self.definingClasses) else {
-            let words: String = statement.classification.statementCount == 1 ? SQLText.firstWords(2, of: statement.sql) : ""
-            return done(words != "CREATE TEMPORARY" && words != "DROP TEMPORARY")
+            let kind: Classification = statement.classification
+            let isTemporary: Bool = kind.sessionFacts.intersection([.temporaryTable, .implicitlyCommits]) == .temporaryTable
+            return done(!isTemporary || kind.statementCount > 1 || kind.mayRunProgram)
         }
         // The text of an EXECUTE does not name the routine.
         let identifiers: Set<String>? =
@@ -63,11 +64,11 @@ struct DDLRecorder {
         if let entry = lease.pendingDDL.take() { awaitEnd(of: entry, thread: lease.connection.connectionID) }
     }
 
-    /// A statement outlives its connection. If the database ends first, the query fails or the entry has expired, and the doubt stays.
+    /// A statement outlives its connection. If the database ends first, the entry expires, and the doubt stays.
     private func awaitEnd(of entry: PendingDDL.Entry, thread: UInt) {
         environment.administratorConnection.query("SELECT COUNT(*) FROM information_schema.PROCESSLIST WHERE ID = \(thread)") { result in
-            guard case .success(let found) = result else { return }
-            guard found.firstField != "0" else { return entry.end() }
+            guard !entry.isExpired else { return }
+            guard (try? result.get())?.firstField != "0" else { return entry.end() }
             environment.loop.after(milliseconds: Self.lostStatementPollMs) { awaitEnd(of: entry, thread: thread) }
         }
     }

@@ -27,6 +27,7 @@ struct StatementRunner {
 
     /// On a master, resolves dynamic SQL and checks DDL preconditions first.
     func run(_ statement: LocalStatement, _ lease: ConnectionLease) {
+        if lease.wasInterrupted, statement.classification.transactionVerb == nil { return refuse(statement, .interrupted) }
         if FailoverChecks.areNeeded(for: statement, scope) {
             return failoverChecks(lease).check(statement) { result in
                 do throws(ReplyError) { run(try result.get(), lease) } catch { refuse(statement, error) }

@@ -9,7 +9,7 @@ final class StatefulRoutines {
         /// DDL or an account statement, or dynamic SQL that may be one.
         case definitions = """
             (?<![[:alnum:]_$])((create|drop)(?![[:space:]]+temporary[[:space:]])|alter|truncate(?![[:space:]]*[(])|rename|grant|revoke\
-            |set[[:space:]]+(password|default)|execute)(?![[:alnum:]_$])
+            |repair|optimize|set[[:space:]]+(password|default)|execute|execute_prepared_stmt|create_synonym_db)(?![[:alnum:]_$])
             """
         /// An assignment by `SET`, `:=`, `INTO` or an output parameter.
         case userVariable = """
@@ -36,7 +36,7 @@ final class StatefulRoutines {
         let rest =
             switch state {
             case .any: "UNION SELECT name FROM mysql.proc WHERE db = 'sys' AND type = 'PROCEDURE'"
-            case .definitions: ""
+            case .definitions: "UNION VALUES ('execute_prepared_stmt'), ('create_synonym_db')"
             case .userVariable:
                 "WHERE name NOT REGEXP '[^ -~]' AND name IN (SELECT name FROM mysql.proc WHERE type <> 'PROCEDURE')"
             }

@@ -18,7 +18,7 @@ package import SystemIO
         case inconsistent(String)
     }
 
-    private static let queue: DispatchQueue = DispatchQueue(label: "ddbnode.xa-recovery")
+    private static let queue: DispatchQueue = DispatchQueue(label: "ddbnode.crash-recovery")
     private static let listedMax: Int = 5
 
     private var isBinlogAhead: Bool = false
@@ -45,7 +45,8 @@ package import SystemIO
             return .inconsistent("after a crash, its tables and its binlog may disagree about the XA transactions \(listed)")
         }
         guard database.pendingDDL?.isInDoubt == true else { return isBinlogAhead ? .binlogIsAhead : .consistent }
-        return .inconsistent("its database ended during DDL or an account statement, which may have taken effect without being logged")
+        return .inconsistent(
+            "DDL or an account statement may have been running when its database ended, and may have taken effect without being logged")
     }
 
     package func databaseStarted() {
@@ -58,7 +59,7 @@ package import SystemIO
     /// Call this when the database is known to match the log, or is the only copy.
     package func databaseReconciled() throws(SystemError) {
         isBinlogAhead = false
-        database.pendingDDL?.clear()
+        database.pendingDDL?.clearDoubt()
         try directory.store(inDoubtXIDs: nil)
     }
 
