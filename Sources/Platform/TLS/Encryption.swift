@@ -35,11 +35,11 @@ package final class Encryption: Sendable {
         var certificateExpiryTime: Int?
     }
 
-    /// How long the node uses the next connect method for a peer after a TLS failure with that peer.
+    /// A fallback to plaintext ends after this time. One to another secret lasts until it fails, and the search then begins anew.
     private static let fallbackDurationMs = 10_000
 
     private let state = Mutex(State())
-    /// For each peer with a recent TLS failure: the index of the connect method to use instead of the first, and until when.
+    /// For each peer with a recent TLS failure: the index of the connect method to use instead of the first, and the end of `fallbackDurationMs`.
     private let fallbacksByAddress = Mutex<[String: (method: Int, untilMs: Int)]>([:])
 
     /// - Parameters:
@@ -76,7 +76,11 @@ package final class Encryption: Sendable {
         guard let index = connectMethodIndex(to: address, of: methods), let context = methods[index].context else { return }
         if methods.count > 1 {
             channel.onTLSFailure = { [weak self] in
-                self?.fallbacksByAddress.withLock { $0[address] = ((index + 1) % methods.count, EventLoop.nowMs() + Self.fallbackDurationMs) }
+                let nowMs: Int = EventLoop.nowMs()
+                self?.fallbacksByAddress.withLock { fallbacks in
+                    let isOld: Bool = index > 0 && fallbacks[address]?.untilMs ?? 0 <= nowMs
+                    fallbacks[address] = isOld ? nil : ((index + 1) % methods.count, nowMs + Self.fallbackDurationMs)
+                }
             }
         }
         do throws(TransportError) { channel.startTLS(by: try context.get().makeTransport()) } catch { channel.fail(error) }
@@ -84,7 +88,8 @@ package final class Encryption: Sendable {
 
     private func connectMethodIndex(to address: String, of methods: [ConnectMethod]) -> Int? {
         guard !methods.isEmpty else { return nil }
-        guard let fallback = fallbacksByAddress.withLock({ $0[address] }), fallback.untilMs > EventLoop.nowMs(), fallback.method < methods.count
+        guard let fallback = fallbacksByAddress.withLock({ $0[address] }), fallback.method < methods.count,
+            methods[fallback.method].context != nil || fallback.untilMs > EventLoop.nowMs()
         else {
             return 0
         }
