@@ -506,7 +506,11 @@ package struct SessionState {
         lastRanOnMaster = true
         if statement.mayCallRoutine { execution.options.missingCounts = missingCounts(hadConditions: context.hadConditions) }
         let onlyBegins = kind.beginsWriteTransaction && kind.statementCount == 1 && !forwarding.session.pins.contains(.transaction)
-        execution.isIdempotent = isPreparation || kind.isPlainRead || onlyBegins
+        // Outside a transaction, the effect of these ends with the connection. Pools send them around every use.
+        let affectsOnlySession: Bool =
+            !forwarding.session.pins.contains(.transaction)
+            && (statement.changesOnlySession || kind.transactionVerb == .commit(chain: false) && kind.statementCount == 1)
+        execution.isIdempotent = isPreparation || kind.isPlainRead || onlyBegins || affectsOnlySession
         if let id {
             execution.precedingSteps = [.transactionID(id)]
         } else if isDriverClient, !isPreparation, kind.transactionVerb == .commit(chain: false), kind.statementCount == 1 {
