@@ -35,7 +35,8 @@ package final class Encryption: Sendable {
         var certificateExpiryTime: Int?
     }
 
-    /// A fallback to plaintext ends after this time. One to another secret lasts until it fails, and the search then begins anew.
+    /// A fallback to plaintext ends after this time. A fallback to a former secret has no time limit. If it fails after this time, the node
+    /// tries the current secret again.
     private static let fallbackDurationMs = 10_000
 
     private let state = Mutex(State())
