@@ -19,6 +19,7 @@ package import MariaDBConnector
     /// A dedicated connection, so that a lock on the grant tables delays no other query.
     package let connection: ControlConnection
     private var lastChecksums: [[String?]]?
+    private var hasReadChecksums: Bool = false
     private var timer: TimerID?
     private var isChecking = false
     private var hasCheckTimedOut = false
@@ -73,7 +74,8 @@ package import MariaDBConnector
         isChecking = false
         hasCheckTimedOut = false
         if new == nil || new != lastChecksums {
-            invalidatesAtNextTick = invalidatesAtNextTick || lastChecksums != nil
+            invalidatesAtNextTick = hasReadChecksums
+            hasReadChecksums = hasReadChecksums || new != nil
             lastChecksums = new
             changeCount += 1
             privilegeGeneration.increment()
