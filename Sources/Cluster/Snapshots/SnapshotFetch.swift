@@ -123,7 +123,7 @@ package import Replication
             guard done.position.sequence >= lowestUsablePosition.sequence else {
                 return fail("its copy is at \(done.position), and this node holds \(lowestUsablePosition) already")
             }
-            // A slave notices such a write only at its next check.
+            // A slave notices such a write only at its next check. It can apply nothing behind it, so its copy ends with the write.
             guard donor.role == .master || done.position.gtid?.serverID ?? 0 < WriterID.firstNonMasterServerID else {
                 return fail("its copy ends with \(done.position), which somebody wrote past its node")
             }

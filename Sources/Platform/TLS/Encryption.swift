@@ -37,7 +37,7 @@ package final class Encryption: Sendable {
 
     /// A fallback to plaintext ends after this time. A fallback to a former secret has no time limit. If it fails after this time, the node
     /// tries the current secret again.
-    private static let fallbackDurationMs = 10_000
+    private let fallbackDurationMs: Int
 
     private let state = Mutex(State())
     /// For each peer with a recent TLS failure: the index of the connect method to use instead of the first, and the end of `fallbackDurationMs`.
@@ -46,7 +46,10 @@ package final class Encryption: Sendable {
     /// - Parameters:
     ///   - secrets: nil if nodes communicate in plaintext.
     ///   - isRequired: whether to refuse nodes that connect without TLS.
-    package init(_ secrets: Secrets?, isRequired: Bool) { setSecrets(secrets, isRequired: isRequired) }
+    package init(_ secrets: Secrets?, isRequired: Bool, fallbackDurationMs: Int = 10_000) {
+        self.fallbackDurationMs = fallbackDurationMs
+        setSecrets(secrets, isRequired: isRequired)
+    }
 
     /// Replaces the secrets. Existing connections are not affected.
     package func setSecrets(_ secrets: Secrets?, isRequired: Bool) {
@@ -76,11 +79,11 @@ package final class Encryption: Sendable {
         let methods = state.withLock(\.connectMethods)
         guard let index = connectMethodIndex(to: address, of: methods), let context = methods[index].context else { return }
         if methods.count > 1 {
-            channel.onTLSFailure = { [weak self] in
+            channel.onTLSFailure = { [weak self, fallbackDurationMs] in
                 let nowMs: Int = EventLoop.nowMs()
                 self?.fallbacksByAddress.withLock { fallbacks in
                     let isOld: Bool = index > 0 && fallbacks[address]?.untilMs ?? 0 <= nowMs
-                    fallbacks[address] = isOld ? nil : ((index + 1) % methods.count, nowMs + Self.fallbackDurationMs)
+                    fallbacks[address] = isOld ? nil : ((index + 1) % methods.count, nowMs + fallbackDurationMs)
                 }
             }
         }

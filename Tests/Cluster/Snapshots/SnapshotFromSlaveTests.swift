@@ -59,6 +59,20 @@ extension LongTier {
             }
         }
 
+        @Test func `a copy is refused if it has a write that its donor has not noticed`() throws {
+            try Cluster.run(slaves: 1, ["replication": #"{"acks": 0}"#]) { cluster in
+                try cluster.fillUnreplayable()
+                try cluster.waitForSlaves()
+                let late = try cluster.add("slave2", ["replication": #"{"acks": 0}"#])
+                try late.launch()
+                let donor = try donor(cluster)
+                try donor.root("INSERT INTO d.t VALUES (100000, 'direct')")
+                try late.waitUntilServing(within: 120)
+                #expect(try late.root("SELECT COUNT(*) FROM d.t") == "6000")
+                #expect(late.logText.contains("trying the next one"))
+            }
+        }
+
         @Test func `where a slave breaks off the next is asked, and the master in the end`() throws {
             try Cluster.run(["replication": #"{"acks": 0}"#]) { cluster in
                 try cluster.fillUnreplayable()
