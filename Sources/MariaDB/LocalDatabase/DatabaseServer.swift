@@ -158,7 +158,7 @@ import TLS
 
     private func startServer() {
         guard !isStopped, let startParameters else { return }
-        startedAfterCrash = access(pidFile, F_OK) == 0
+        startedAfterCrash = !hasStoppedCleanly
         server = serverFactory?(self, startParameters)
         server?.start()
     }

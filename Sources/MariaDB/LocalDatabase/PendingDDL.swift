@@ -42,9 +42,6 @@ package final class PendingDDL: Sendable {
         var databaseRun: Int = 0
         var isDatabaseUp: Bool = false
         var isInDoubt: Bool = false
-        /// The number of times that the file has been cleared, and its value when the last completed sync began.
-        var clearCount: Int = 0
-        var syncedAtClearCount: Int?
 
         var mark: Mark { isInDoubt ? .inDoubt : count > 0 ? .pending : .none }
     }
@@ -129,13 +126,11 @@ package final class PendingDDL: Sendable {
     }
 
     private func storeDurably() throws(SystemError) {
-        let before: State = try state.withLock { (state) throws(SystemError) in
+        let descriptor: Int32 = try state.withLock { (state) throws(SystemError) in
             try store(&state)
-            return state
+            return state.descriptor
         }
-        guard before.syncedAtClearCount != before.clearCount else { return }
-        guard fdatasync(before.descriptor) == 0 else { throw SystemError("fdatasync \(path)") }
-        if before.mark != .none { state.withLock { $0.syncedAtClearCount = before.clearCount } }
+        guard fdatasync(descriptor) == 0 else { throw SystemError("fdatasync \(path)") }
     }
 
     private func store(_ state: inout State) throws(SystemError) {
@@ -148,7 +143,6 @@ package final class PendingDDL: Sendable {
             }
             state.descriptor = descriptor
         }
-        if state.mark == .none { state.clearCount += 1 }
         var byte: UInt8 = state.mark.rawValue
         guard pwrite(state.descriptor, &byte, 1, 0) == 1 else { throw SystemError("write \(path)") }
     }

@@ -8,6 +8,7 @@ extension ClusterTier {
         private static let schema = [
             "CREATE TABLE t (i INT PRIMARY KEY)", "CREATE TABLE kept (i INT PRIMARY KEY) SELECT 1 AS i", "CREATE PROCEDURE wipe() TRUNCATE kept",
             "CREATE PROCEDURE outer_wipe() CALL wipe()", "CREATE PROCEDURE add_row() INSERT INTO kept VALUES (2)",
+            "CREATE PROCEDURE swap() PREPARE harmless FROM 'TRUNCATE kept'",
         ]
 
         private func run(_ body: (Cluster) throws -> Void) throws {
@@ -42,8 +43,7 @@ extension ClusterTier {
         }
 
         private func requireSame(_ cluster: Cluster) throws {
-            try waitUntil("all is well", within: 90) { cluster.nodes.allSatisfy { $0.health?.hasPrefix("All is well") == true } }
-            try cluster.requireSameEverywhere()
+            try cluster.requireWellAndSameEverywhere()
             for node in cluster.nodes {
                 #expect(try node.root("SELECT * FROM d.kept") == "1")
                 #expect(try node.root("SELECT COUNT(*) FROM mysql.global_priv WHERE User = 'late'") == "0")
@@ -52,11 +52,12 @@ extension ClusterTier {
 
         @Test(arguments: [
             ("TRUNCATE kept", "TRUNCATE"), ("CALL outer_wipe()", "TRUNCATE"), ("CREATE USER late", "CREATE USER"),
-            ("CALL sys.execute_prepared_stmt('TRUNCATE d.kept')", "TRUNCATE"),
+            ("CALL sys.execute_prepared_stmt('TRUNCATE d.kept')", "TRUNCATE"), ("EXECUTE harmless", "TRUNCATE"),
         ])
         func `a master that dies before it has logged DDL is rebuilt`(sql: String, shown: String) throws {
             try run { cluster in
                 nonisolated(unsafe) let driver = try Driver(cluster.master, database: "d")
+                for sql in ["PREPARE harmless FROM 'DO 1'", "CALL swap()"] { try driver.run(sql) }
                 try replaceMaster(of: cluster, during: { _ = try? driver.run(sql) }, showing: shown)
             }
         }
@@ -92,6 +93,23 @@ extension ClusterTier {
                 try cluster.switchOver(to: cluster.slave(1))
                 try requireSame(cluster)
                 #expect(master.logText.contains("taking a snapshot"))
+            }
+        }
+
+        @Test func `an elected node that may differ from its log waits for a successor, and then serves`() throws {
+            try Cluster.run(master: ["failover": #"{"mode": "automatic"}"#]) { cluster in
+                let master = cluster.master
+                for sql in ["CREATE DATABASE d", "CREATE TABLE d.t (i INT PRIMARY KEY)"] { try master.connect().ok(sql) }
+                try waitUntil("all vote") { try cluster.nodes.allSatisfy { try $0.status("members") == "1=voter 2=voter 3=voter" } }
+                let sessions = try beginBlockedDDL(on: master)
+                try master.killDatabase()
+                master.kill()
+                withExtendedLifetime(sessions) {}
+                let began = ContinuousClock.now
+                try master.launch()
+                try waitUntil("it serves, and reports the doubt", within: 90) { master.health?.contains("This master may differ") == true }
+                #expect(began.duration(to: .now) > .seconds(30))
+                try master.connect().ok("INSERT INTO d.t VALUES (1)")
             }
         }
 

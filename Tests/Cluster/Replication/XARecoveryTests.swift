@@ -24,8 +24,7 @@ extension ClusterTier {
         }
 
         private func requireSame(_ cluster: Cluster) throws {
-            try waitUntil("all is well", within: 90) { cluster.nodes.allSatisfy { $0.health?.hasPrefix("All is well") == true } }
-            try cluster.requireSameEverywhere()
+            try cluster.requireWellAndSameEverywhere()
             #expect(Set(try cluster.nodes.map { try $0.root("XA RECOVER") }).count == 1)
             // Two preparations of a rebuilt database at once can cause this false report.
             #expect(!cluster.nodes.contains { $0.logText.contains("the accounts of the node were changed") })

@@ -87,6 +87,26 @@ extension ClusterTier {
             }
         }
 
+        @Test func `a statement that is killed while the node looks up its function is not sent`() throws {
+            try run { cluster in
+                let master = cluster.master
+                let killer = try Driver(master)
+                nonisolated(unsafe) let victim = try Driver(master, database: "d")
+                let id = try victim.run("SELECT CONNECTION_ID()")[0]
+                try master.connect().ok("CREATE FUNCTION d.adds() RETURNS INT BEGIN INSERT INTO d.t VALUES (2); RETURN 0; END")
+                nonisolated(unsafe) let node = master
+                let lock = Background { _ = try? node.root("SET sql_log_bin=0; LOCK TABLES mysql.proc WRITE; SELECT SLEEP(60), 'locks'") }
+                let holder = try waitFor("the routines are locked") { try runner(of: "locks", on: [master]) }
+                let insert = Background { try victim.refused(1317, "DO adds()") }
+                try waitUntil("the lookup waits") { try runner(of: "RECURSIVE stateful", on: [master]) != nil }
+                try killer.run("KILL QUERY \(id)")
+                try master.root("KILL \(holder.id)")
+                try lock.value()
+                _ = try insert.value()
+                #expect(try killer.run("SELECT v FROM d.t") == ["1"])
+            }
+        }
+
         @Test func `an account ends its own statements, an operator everybody's`() throws {
             let accounts = ["own", "other"].map { "CREATE USER \($0)@localhost IDENTIFIED BY 'p'" }
             try Cluster.withAccounts(making: accounts) { cluster in

@@ -17,6 +17,11 @@ extension Cluster {
         }
     }
 
+    func requireWellAndSameEverywhere(at location: SourceLocation = #_sourceLocation) throws {
+        try waitUntil("all is well", within: 90) { nodes.allSatisfy { $0.health?.hasPrefix("All is well") == true } }
+        try requireSameEverywhere(at: location)
+    }
+
     /// Waits until every slave has applied what the master has now; that position.
     @discardableResult func waitForSlaves(within seconds: Int = 60, at location: SourceLocation = #_sourceLocation) throws -> String {
         let source = leader ?? master

@@ -505,12 +505,10 @@ package struct SessionState {
         execution.options.followsSlaveRead = consistency == .session && !lastRanOnMaster && local.hasRunStatement && !kind.isWrite
         lastRanOnMaster = true
         if statement.mayCallRoutine { execution.options.missingCounts = missingCounts(hadConditions: context.hadConditions) }
-        let onlyBegins = kind.beginsWriteTransaction && kind.statementCount == 1 && !forwarding.session.pins.contains(.transaction)
         // Outside a transaction, the effect of these ends with the connection. Pools send them around every use.
         let affectsOnlySession: Bool =
-            !forwarding.session.pins.contains(.transaction)
-            && (statement.changesOnlySession || kind.transactionVerb == .commit(chain: false) && kind.statementCount == 1)
-        execution.isIdempotent = isPreparation || kind.isPlainRead || onlyBegins || affectsOnlySession
+            statement.changesOnlySession || kind.statementCount == 1 && (kind.beginsWriteTransaction || kind.transactionVerb == .commit(chain: false))
+        execution.isIdempotent = isPreparation || kind.isPlainRead || affectsOnlySession && !forwarding.session.pins.contains(.transaction)
         if let id {
             execution.precedingSteps = [.transactionID(id)]
         } else if isDriverClient, !isPreparation, kind.transactionVerb == .commit(chain: false), kind.statementCount == 1 {

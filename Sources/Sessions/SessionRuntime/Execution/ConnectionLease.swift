@@ -3,6 +3,8 @@ import EventLoop
 import LocalDatabase
 import MariaDBConnector
 import NodeConfig
+import SessionMachine
+import StatementGate
 
 /// A session's use of a database connection for one statement. When the lease ends, its pending callbacks and timers are dropped.
 final class ConnectionLease {
@@ -39,6 +41,12 @@ final class ConnectionLease {
     var changedVariableNames: [String] {
         let own: Set<String> = ["last_insert_id", "identity", "last_gtid", "timestamp", "insert_id", "rand_seed1", "rand_seed2"]
         return connection.session.variables.compactMap { !own.contains($0.key) && variablesBefore[$0.key] != $0.value ? $0.key : nil }
+    }
+
+    /// Returns the error for a statement that must no longer be sent, after the checks that it has waited for.
+    func cancellation(of statement: LocalStatement) -> ReplyError? {
+        if wasInterrupted, statement.classification.transactionVerb == nil { return .interrupted }
+        return statement.pendingDDL?.isExpired == true ? ReplyError(.notReady, "this was not run, because the database has restarted") : nil
     }
 
     func end() {

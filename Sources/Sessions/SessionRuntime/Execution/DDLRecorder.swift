@@ -18,8 +18,11 @@ struct DDLRecorder {
     let environment: SessionEnvironment
 
     /// Whether `record` has anything to do.
-    func isNeeded(for statement: LocalStatement) -> Bool {
-        (!statement.classification.classes.isDisjoint(with: Self.definingClasses) || statement.classification.sessionFacts.contains(.callsRoutine))
+    func isNeeded(for statement: LocalStatement, in session: LocalState) -> Bool {
+        // A routine may have prepared another text under the name of an EXECUTE.
+        let hidingFacts: SessionFacts = session.mayHaveRoutineState ? [.callsRoutine, .executesPrepared] : .callsRoutine
+        let kind: Classification = statement.classification
+        return (!kind.classes.isDisjoint(with: Self.definingClasses) || !kind.sessionFacts.isDisjoint(with: hidingFacts))
             && !statement.isCheckedForDDL && statement.statement.form.executesStatement && environment.sharedState.pendingDDL != nil
     }
 
@@ -47,12 +50,10 @@ struct DDLRecorder {
             return done(!isTemporary || kind.statementCount > 1 || kind.mayRunProgram)
         }
         // The text of an EXECUTE does not name the routine.
-        let identifiers: Set<String>? =
-            statement.classification.sessionFacts.contains(.executesPrepared) ? nil : SessionFunctions.identifiers(in: statement.sql, mode: mode)
-        environment.definingRoutines.names(generation: environment.routineGeneration) { names in
-            guard let names else { return done(true) }
-            done(identifiers.map { !names.isDisjoint(with: $0) } ?? !names.isEmpty)
-        }
+        guard !statement.classification.sessionFacts.contains(.executesPrepared),
+            let identifiers = SessionFunctions.identifiers(in: statement.sql, mode: mode)
+        else { return done(true) }
+        environment.definingRoutines.names(generation: environment.routineGeneration) { done($0?.isDisjoint(with: identifiers) != true) }
     }
 
     /// The server logs a statement before it replies.
@@ -64,7 +65,7 @@ struct DDLRecorder {
         if let entry = lease.pendingDDL.take() { awaitEnd(of: entry, thread: lease.connection.connectionID) }
     }
 
-    /// A statement outlives its connection. If the database ends first, the entry expires, and the doubt stays.
+    /// A statement outlives its connection, so the poll lasts as long as it runs. If the database ends first, the entry expires, and the doubt stays.
     private func awaitEnd(of entry: PendingDDL.Entry, thread: UInt) {
         environment.administratorConnection.query("SELECT COUNT(*) FROM information_schema.PROCESSLIST WHERE ID = \(thread)") { result in
             guard !entry.isExpired else { return }

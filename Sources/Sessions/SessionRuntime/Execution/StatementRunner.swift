@@ -27,7 +27,6 @@ struct StatementRunner {
 
     /// On a master, resolves dynamic SQL and checks DDL preconditions first.
     func run(_ statement: LocalStatement, _ lease: ConnectionLease) {
-        if lease.wasInterrupted, statement.classification.transactionVerb == nil { return refuse(statement, .interrupted) }
         if FailoverChecks.areNeeded(for: statement, scope) {
             return failoverChecks(lease).check(statement) { result in
                 do throws(ReplyError) { run(try result.get(), lease) } catch { refuse(statement, error) }
@@ -40,7 +39,7 @@ struct StatementRunner {
         }
         guard environment.role == .master else { return prepareBinlogAndExecute(statement, lease) }
         if let text = statement.classification.dynamicText { return resolveDynamicSQL(text, statement, lease) }
-        if case let recorder = DDLRecorder(environment: environment), recorder.isNeeded(for: statement) {
+        if case let recorder = DDLRecorder(environment: environment), recorder.isNeeded(for: statement, in: scope.localState) {
             return recorder.record(statement, lease, mode: connections.lexicalMode) { result in
                 do throws(ReplyError) { run(try result.get(), lease) } catch { refuse(statement, error) }
             }
@@ -56,8 +55,9 @@ struct StatementRunner {
         named.statement = preflight.addingEngineClause(statement.statement)
         preflight.check(determinism.tablePreconditions) { [named] verdict in
             switch verdict {
-            case .allowed: execute(named, lease)
+            case .allowed: executeUnlessCancelled(named, lease)
             case .allowedUnderLock:
+                if let error = lease.cancellation(of: named) { return lease.query("UNLOCK TABLES") { _ in refuse(named, error) } }
                 execute(named, lease)
                 // UNLOCK TABLES is pipelined behind the statement, and runs even if the statement fails.
                 lease.connection.query("UNLOCK TABLES") { _ in }
@@ -117,11 +117,11 @@ struct StatementRunner {
     }
 
     private func substituteAndExecute(_ statement: LocalStatement, _ lease: ConnectionLease) {
-        guard SessionSubstitution.isNeeded(for: statement.statement) else { return execute(statement, lease) }
+        guard SessionSubstitution.isNeeded(for: statement.statement) else { return executeUnlessCancelled(statement, lease) }
         SessionSubstitution(scope: scope, lease: lease, mode: connections.lexicalMode).apply(to: statement.statement) {
             var substituted = statement
             substituted.statement = $0
-            execute(substituted, lease)
+            executeUnlessCancelled(substituted, lease)
         }
     }
 
@@ -155,11 +155,11 @@ struct StatementRunner {
             // The server has its own error for an empty text.
             guard hex?.isEmpty == false else {
                 resolved.statement = Statement(sql, original.classification, form: original.form)
-                return execute(resolved, lease)
+                return executeUnlessCancelled(resolved, lease)
             }
             do throws(ReplyError) {
                 guard let kind = try SessionGate(scope: scope, connection: connections).classifyResolvedDynamicSQL(sql) else {
-                    return execute(statement, lease)
+                    return executeUnlessCancelled(statement, lease)
                 }
                 // Dynamic SQL that is still unresolved runs under a sql_mode that only the server knows. Resolving it again would loop forever.
                 guard kind.dynamicText == nil else {
@@ -176,6 +176,10 @@ struct StatementRunner {
     }
 
     // MARK: Execution
+
+    private func executeUnlessCancelled(_ statement: LocalStatement, _ lease: ConnectionLease) {
+        if let error = lease.cancellation(of: statement) { refuse(statement, error) } else { execute(statement, lease) }
+    }
 
     private func execute(_ statement: LocalStatement, _ lease: ConnectionLease) {
         let connection = lease.connection
@@ -561,7 +565,6 @@ struct StatementRunner {
 }
 
 extension SessionEnvironment {
-    var routineGeneration: Int { sharedState.routineGeneration + conditions.roleChangeCount }
     /// Whether a read may run again after its connection broke: only if it was never sent, or if the whole database stopped.
     /// In any other case the read may have been killed on purpose.
     func mayRetryRead(_ kind: Classification, after error: DatabaseError) -> Bool {

@@ -180,10 +180,13 @@ package final class SessionEnvironment {
         pool.use(new.target, administrator: new.administratorAccount)
     }
 
+    /// A number that changes whenever a routine may have changed.
+    var routineGeneration: Int { sharedState.routineGeneration + conditions.roleChangeCount }
+
     /// Calls `done` with the names that lead to the hazard, or with nil if they cannot be read.
     func objects(reaching hazard: ObjectCatalog.Hazard, done: @escaping (ObjectNames?) -> Void) {
         let generation =
-            (hazard == .nonTransactionalTable ? sharedState.schemaGeneration : sharedState.routineGeneration) + conditions.roleChangeCount
+            hazard == .nonTransactionalTable ? sharedState.schemaGeneration + conditions.roleChangeCount : routineGeneration
         // A slave does not count the DDL that it applies, so its lists expire instead.
         let period: Int = role == .slave ? EventLoop.nowMs() / ObjectCatalog.lifetimeOnSlaveMs : 0
         objectCatalog.names(reaching: hazard, generation: generation + period, done: done)
@@ -191,7 +194,7 @@ package final class SessionEnvironment {
 
     /// Whether the master is known to have no routine that reads a count of its caller. If that is not known yet, it finds out for the next call.
     func hasNoCountReaders() -> Bool {
-        let generation: Int = sharedState.routineGeneration + conditions.roleChangeCount
+        let generation: Int = routineGeneration
         if generationWithoutCountReaders == generation { return true }
         var emptyCount: Int = 0
         let counts: [EarlierCounts] = EarlierCounts.all.members

@@ -9,7 +9,7 @@ final class StatefulRoutines {
         /// DDL or an account statement, or dynamic SQL that may be one.
         case definitions = """
             (?<![[:alnum:]_$])((create|drop)(?![[:space:]]+temporary[[:space:]])|alter|truncate(?![[:space:]]*[(])|rename|grant|revoke\
-            |repair|optimize|set[[:space:]]+(password|default)|execute|execute_prepared_stmt|create_synonym_db)(?![[:alnum:]_$])
+            |analyze|repair|optimize|set[[:space:]]+(password|default)|execute|execute_prepared_stmt|create_synonym_db)(?![[:alnum:]_$])
             """
         /// An assignment by `SET`, `:=`, `INTO` or an output parameter.
         case userVariable = """
