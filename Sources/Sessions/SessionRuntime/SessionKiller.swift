@@ -64,7 +64,10 @@ struct SessionKiller {
                         .notReady, "node \(kill.targetNodeID), which has session \(kill.targetConnectionID), does not answer: the session may go on"))
             case .foreign:
                 Privilege.killOtherSessions.check(identity) { refusal in
-                    if let refusal {
+                    if refusal?.code == .database(1227), !isAudited {
+                        // ER_KILL_DENIED_ERROR, as for the server's own KILL.
+                        done(ReplyError(number: 1095, state: "HY000", message: Array("You are not owner of thread \(kill.targetConnectionID)".utf8)))
+                    } else if let refusal {
                         done(refusal)
                     } else {
                         perform(SessionKill(kill.targetConnectionID, isQuery: kill.killsQueryOnly, by: nil), isAudited: true, done)

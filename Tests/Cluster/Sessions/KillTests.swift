@@ -115,6 +115,9 @@ extension ClusterTier {
                     for killer in ["own", "boss"] {
                         try sleeper.ask("SELECT SLEEP(60), 'killed'")
                         let found = try waitFor("it sleeps") { try runner(of: "killed", on: [node]) }
+                        let session = try Driver(node, user: "own", password: "p").run(
+                            "SELECT ID FROM information_schema.PROCESSLIST WHERE INFO LIKE 'SELECT SLEEP%'")
+                        try Driver(node, user: "other", password: "p").refused(1095, "KILL \(try #require(session.first))")
                         try node.login("other").refused("1095", "KILL \(found.id)")
                         try node.login(killer).ok("KILL QUERY \(found.id)")
                         _ = try sleeper.reply()

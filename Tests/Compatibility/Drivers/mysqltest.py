@@ -19,14 +19,15 @@ ACCOUNT = "admin"
 LOGIN = re.compile(rb"(?i)(connect\s*\(?\s*[\w$']+\s*,\s*[\w.$]*\s*,\s*|change_user\s+|-u\s*|--user=)root\b")
 SECONDS = 20
 NOT_SUPPORTED = 62
-SHORT = """func_replace group_by_innodb insert_update kill_query-6728 limit mysqldump-compat null prepare sp-cursor sp-for-loop sp-vars temp_table
+SHORT = """dirty_close func_replace grant_kill group_by_innodb insert_update kill_query-6728 limit mysqldump-compat null prepare sp-cursor sp-for-loop sp-vars temp_table
     type_datetime union update""".split()
 REFUSED = re.compile(r"\b(ADMIN-REFUSED|NODE-OWNED|FILES-REFUSED|MULTI-REFUSED|NOT-REPEATABLE)\b")
-# Files that restart or debug the server, read its binlog's files, or change its accounts by hand, would need one each.
+# Files that restart or debug the server, read its binlog's files, or change its accounts or system tables by hand, would need one each.
 OWN_SERVER = re.compile(
     rb"(?im)(restart|start|shutdown|kill)_mysqld|^ *(--)?shutdown(_server)?\b|mysqld_bootstrap|binlog_xa_prepared|switch_to_mysql_|mysql_upgrade|mysql_binlog\b"
     rb"|include/(have_debug|have_debug_sync|big_test|master-slave)\.inc"
-    rb"|(delete +from|update|rename +table|truncate( +table)?|alter +table|drop +table|replace( +into)?|insert( +into)?) +mysql\.(user|global_priv)\b")
+    rb"|(delete +from|update|rename +table|truncate( +table)?|alter +table|drop +table|replace( +into)?|insert( +into)?) +mysql\.(user|global_priv)\b"
+    rb"|drop +table +mysql\.proc\b")
 
 
 def copy_tests(home):

@@ -58,7 +58,7 @@ enum ProcessList {
             let head: [String?] = [
                 "\(session.id.rawValue)", session.user, session.host, session.database, isRunning ? thread?[Field.command] ?? "Query" : "Sleep",
                 "\(session.elapsedMs / 1000)", isRunning ? thread?[Field.state] ?? "" : "",
-                session.statement.map { String(decoding: $0.prefix(bytesEach), as: UTF8.self) }, "\(session.elapsedMs)",
+                session.statement.map { String(decoding: trimmed($0).prefix(bytesEach), as: UTF8.self) }, "\(session.elapsedMs)",
             ]
             var row = head + (thread.map { Array($0[Field.stage...]) } ?? Array(repeating: "0", count: columns.count - Field.stage))
             // KILL QUERY ID acts on the database of the node that receives it.
@@ -67,6 +67,12 @@ enum ProcessList {
         }
         let others = threadsByID.values.filter { $0[Field.user] != "ddbnode_admin" }.map { $0 + [nil] }
         return rows + (includingDatabaseThreads ? others : [])
+    }
+
+    /// The server lists a statement without the white space around it, and without final semicolons.
+    private static func trimmed(_ sql: [UInt8]) -> ArraySlice<UInt8> {
+        let end: Int = sql.lastIndex { $0 > 0x20 && $0 != UInt8(ascii: ";") } ?? -1
+        return sql[..<(end + 1)].drop { $0 <= 0x20 }
     }
 
     // MARK: The table
