@@ -13,7 +13,7 @@ extension ClusterTier {
 
         private func run(_ body: (Cluster) throws -> Void) throws {
             // The master must not step down by itself while its slaves are held.
-            try Cluster.runWithSchema(Self.schema, ["failover": #"{"mode": "automatic", "electionTimeoutMs": 3000}"#]) { cluster in
+            try Cluster.runWithSchema(Self.schema, ["failover": #"{"mode": "automatic", "electionTimeoutMs": 8000}"#]) { cluster in
                 try waitUntil("all vote") { try cluster.nodes.allSatisfy { try $0.status("members") == "1=voter 2=voter 3=voter" } }
                 try body(cluster)
             }
