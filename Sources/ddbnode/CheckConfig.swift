@@ -1,4 +1,5 @@
 import ArgumentParser
+import ClusterModel
 import LocalDatabase
 import NodeConfig
 
@@ -24,7 +25,7 @@ struct CheckConfig: ParsableCommand {
             for problem in settings.database.unsupportedOptionWarnings { printError("\(file): \(problem)") }
             throw ExitStatus.usageError
         }
-        switch DatabaseOptionCheck(settings.database) {
+        switch settings.role == .gateway ? .accepted : DatabaseOptionCheck(settings.database) {
         case .accepted: break
         case .unchecked(let reason): printError("warning: database.options were not checked: \(reason)")
         case .rejected(let errors):

@@ -21,6 +21,7 @@ struct DDBNode: ParsableCommand {
             ddbnode --role master [<options>]
             ddbnode --role slave --master <host:port> [<options>]
             ddbnode --role witness --master <host:port> [<options>]
+            ddbnode --role gateway --master <host:port> [--mysql-listen <host:port>]
             """,
         discussion: """
             EXAMPLES:
@@ -59,7 +60,9 @@ struct DDBNode: ParsableCommand {
             """,
         version: "ddbnode \(DDBVersion.text) (\(buildCommit))",
         groupedSubcommands: [
-            CommandGroup(name: "Setup", subcommands: [DemoCommand.self, InitCommand.self, JoinCommand.self, TokenCommand.self, CheckConfig.self]),
+            CommandGroup(
+                name: "Setup",
+                subcommands: [DemoCommand.self, InitCommand.self, JoinCommand.self, TokenCommand.self, GatewayCommand.self, CheckConfig.self]),
             CommandGroup(name: "Backup", subcommands: [BackupCommand.self, RestoreCommand.self, RestoreTableCommand.self, LogCommand.self]),
             CommandGroup(name: "Migration", subcommands: [ImportCommand.self, AdoptCommand.self]),
             CommandGroup(

@@ -3,10 +3,10 @@ import NodeConfig
 
 /// The flags that override settings. They are parsed later, so that their errors are reported together with the configuration file's.
 struct NodeFlags: ParsableArguments {
-    @Option(help: "master (accepts writes), slave (replicates from the master) or witness (votes but stores no data).")
+    @Option(help: "master (accepts writes), slave (replicates from the master), witness (votes but stores no data) or gateway (forwards only).")
     var role: String?
 
-    @Option(help: ArgumentHelp("The master's address (for a slave or witness).", valueName: "host:port"))
+    @Option(help: ArgumentHelp("The master's address (for a slave, witness or gateway).", valueName: "host:port"))
     var master: String?
 
     @Option(help: ArgumentHelp("The address for clients and other nodes (default: 127.0.0.1:7001).", valueName: "host:port"))
@@ -14,7 +14,8 @@ struct NodeFlags: ParsableArguments {
 
     @Option(
         help: ArgumentHelp(
-            "The address for drivers and the mariadb client, or off (default: 127.0.0.1, the node's port + 100).", valueName: "host:port"))
+            "The address for drivers and the mariadb client, or off (default: 127.0.0.1, the node's port + 100; on a gateway, 3306).",
+            valueName: "host:port"))
     var mysqlListen: String?
 
     @Option(help: ArgumentHelp("An address for drivers whose sessions always run on the master (default: off).", valueName: "host:port"))

@@ -9,8 +9,10 @@ import Provisioning
 
 /// The options that `init` and `join` share.
 struct InstallationOptions: ParsableArguments {
-    @Option(help: ArgumentHelp("This machine's address, at which the other nodes reach it.", valueName: "host:port"), transform: parseNodeAddress)
-    var listen: NodeAddress
+    @Option(
+        help: ArgumentHelp("This machine's address, at which the other nodes reach it. A gateway has none.", valueName: "host:port"),
+        transform: parseNodeAddress)
+    var listen: NodeAddress?
 
     @Option(help: ArgumentHelp("The configuration file to write.", valueName: "file")) var config: String = Installation.defaultConfigPath
     @Option(help: ArgumentHelp("The data directory, which must be empty or just restored.", valueName: "dir")) var data: String = Installation
@@ -36,7 +38,7 @@ struct InstallationOptions: ParsableArguments {
     @OptionGroup var output: OutputOptions
 
     var installation: Installation {
-        var installation = Installation(address: listen, configPath: config, dataPath: data)
+        var installation = Installation(address: listen ?? GatewaySettings.defaultAddress, configPath: config, dataPath: data)
         installation.mysqlListen = mysqlListen
         installation.mysqlMasterListen = mysqlMasterListen
         installation.httpListen = httpListen
@@ -94,6 +96,7 @@ struct InitCommand: ParsableCommand {
     @OptionGroup(title: "Restoring") var start: BaseOption
 
     func validate() throws {
+        guard options.listen != nil else { throw ValidationError("Missing expected argument '--listen <host:port>'") }
         guard ["require", "prefer", nil].contains(tlsClients) else { throw ValidationError("--tls-clients must be require or prefer.") }
         guard restore || !repository.isGiven && !moment.isGiven && start.base == nil else {
             throw ValidationError("A repository and a moment go with --restore.")
@@ -134,17 +137,38 @@ struct JoinCommand: ParsableCommand {
     @Argument(help: "The join token, or - to read it from standard input.") var token: String
     @OptionGroup var options: InstallationOptions
     @Flag(help: "Join as a witness, which votes but stores no data.") var witness: Bool = false
+    @Flag(help: "Set up a gateway, which serves this machine's application on 127.0.0.1:3306 (--mysql-listen).") var gateway: Bool = false
+    @Option(help: ArgumentHelp("A gateway's Unix socket, or off (default for root: \(GatewayJoiner.defaultSocketPath)).", valueName: "path"))
+    var mysqlSocket: String?
+
+    func validate() throws {
+        guard gateway else {
+            if mysqlSocket != nil { throw ValidationError("--mysql-socket goes with --gateway.") }
+            if options.listen == nil { throw ValidationError("Missing expected argument '--listen <host:port>', or --gateway for a gateway") }
+            return
+        }
+        guard !witness, options.listen == nil, options.mysqlMasterListen == nil, options.memory == nil else {
+            throw ValidationError("--witness, --listen, --mysql-master-listen and --memory do not go with --gateway.")
+        }
+    }
 
     func run() throws {
         try options.output.run { terminal in
             var installation = options.installation
             installation.isWitness = witness
-            try ClusterJoiner(installation, token: parsedToken()).run(terminal)
+            let token: JoinToken = try Self.parse(token)
+            if gateway {
+                try GatewayJoiner(installation, token: token, socket: mysqlSocket).run(terminal)
+            } else if token.isForGateways {
+                throw CommandFailure("this token admits only gateways; give --gateway instead of --listen", .usage)
+            } else {
+                try ClusterJoiner(installation, token: token).run(terminal)
+            }
             return 0
         }
     }
 
-    private func parsedToken() throws(CommandFailure) -> JoinToken {
+    static func parse(_ token: String) throws(CommandFailure) -> JoinToken {
         do throws(JoinToken.ParseError) { return try JoinToken((token == "-" ? readLine() ?? "" : token).filter { !$0.isWhitespace }) } catch {
             switch error {
             case .notAToken: throw CommandFailure("that is not a join token; ddbnode token create prints one on a node of the cluster", .usage)
@@ -166,11 +190,12 @@ struct TokenCommand: ParsableCommand {
 
         @Argument(help: ClusterOptions.nodeHelp, transform: parseEndpoint) var node: NodeEndpoint?
         @Option(help: ArgumentHelp("The token's lifetime (default: 24h).", valueName: "duration"), transform: parseSeconds) var ttl: Int?
+        @Flag(help: "Create a token that admits only gateways, and does not yield the secret.") var gateway: Bool = false
         @OptionGroup var cluster: ClusterOptions
 
         func run() throws {
             try cluster.run(at: node) { client, terminal in
-                try TokenClient(client, terminal).create(lifetimeSeconds: ttl ?? JoinToken.defaultLifetimeSeconds)
+                try TokenClient(client, terminal).create(lifetimeSeconds: ttl ?? JoinToken.defaultLifetimeSeconds, isForGateways: gateway)
                 return 0
             }
         }

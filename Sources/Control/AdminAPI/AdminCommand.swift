@@ -36,6 +36,10 @@ package enum AdminCommand: Equatable, Sendable {
     /// Reports the facts about this node that `ddbnode doctor` judges.
     case inspect
     case createToken(lifetimeSeconds: Int)
+    /// Creates a token that yields only keys for gateways.
+    case createGatewayToken(lifetimeSeconds: Int)
+    /// Revokes the gateway key with this ID, or all keys of the token with this ID.
+    case revokeGatewayKey(id: String)
     case listTokens
     case revokeToken(id: String)
     /// Exchanges a join token for the cluster's secret. The token itself authorizes the command.
@@ -57,9 +61,9 @@ package enum AdminCommand: Equatable, Sendable {
         case .listTokens: ".token list"
         case .backup(let action, let message): ".backup \(action.rawValue) \(message)"
         case .importing(let action, let message): ".import \(action.rawValue) \(message)"
-        case .remove, .rebuild, .promote, .switchover, .pause, .resume, .acknowledge, .reload, .restart, .shutdown, .revokeToken:
+        case .remove, .rebuild, .promote, .switchover, .pause, .resume, .acknowledge, .reload, .restart, .shutdown, .revokeToken, .revokeGatewayKey:
             auditText.map { "." + $0 }
-        case .nodes, .events, .digests, .sessions, .verify, .overview, .history, .createToken, .redeemToken, .relayed: nil
+        case .nodes, .events, .digests, .sessions, .verify, .overview, .history, .createToken, .createGatewayToken, .redeemToken, .relayed: nil
         }
     }
 
@@ -70,6 +74,8 @@ package enum AdminCommand: Equatable, Sendable {
         case .importing(let action, _): action == .status ? nil : "import \(action.rawValue)"
         case .backup(let action, _): action == .status || action == .archiveEnd ? nil : "backup \(action.rawValue)"
         case .createToken(let seconds): "token create \(seconds)"
+        case .createGatewayToken(let seconds): "token create \(seconds) gateway"
+        case .revokeGatewayKey(let id): "token revoke-key \(id)"
         case .revokeToken(let id): "token revoke \(id)"
         case .redeemToken(let request): "join with token \(request.tokenID)"
         case .relayed(let id, let command): command.auditText.map { "on \(id): \($0)" }
@@ -90,9 +96,9 @@ package enum AdminCommand: Equatable, Sendable {
     /// Whether the command needs a node that stores data. A witness or a removed node refuses such a command.
     package var requiresDatabase: Bool {
         switch self {
-        case .verify, .promote, .rebuild, .pause, .resume, .digests, .sessions, .settings, .importing, .backup: true
+        case .verify, .promote, .rebuild, .pause, .resume, .digests, .sessions, .settings, .importing, .backup, .revokeGatewayKey: true
         case .status, .nodes, .events, .remove, .switchover, .acknowledge, .reload, .restart, .shutdown: false
-        case .overview, .history, .inspect, .createToken, .listTokens, .revokeToken, .redeemToken, .relayed: false
+        case .overview, .history, .inspect, .createToken, .createGatewayToken, .listTokens, .revokeToken, .redeemToken, .relayed: false
         }
     }
 }

@@ -13,17 +13,18 @@ package struct TokenClient {
         self.terminal = terminal
     }
 
-    package static func instructions(token: String, expiry: String) -> [String] {
+    package static func instructions(token: String, expiry: String, isForGateways: Bool = false) -> [String] {
         [
-            "Run this on each new machine, with that machine's address. The token is valid until \(expiry.prefix(10)) \(expiry.dropFirst(11).prefix(5)) UTC.",
-            "", "  ddbnode join \(token) --listen <host>:7001",
+            "Run this on each \(isForGateways ? "machine of the application" : "new machine, with that machine's address"). The token is valid until \(expiry.prefix(10)) \(expiry.dropFirst(11).prefix(5)) UTC.",
+            "", "  ddbnode join \(token) \(isForGateways ? "--gateway" : "--listen <host>:7001")",
         ]
     }
 
-    package func create(lifetimeSeconds: Int) throws(CommandFailure) {
-        let reply = try client.request(".token create \(lifetimeSeconds)")
+    package func create(lifetimeSeconds: Int, isForGateways: Bool = false) throws(CommandFailure) {
+        let reply = try client.request(".token create \(lifetimeSeconds)\(isForGateways ? " gateway" : "")")
         terminal.result(
-            Self.instructions(token: reply["token"] ?? "", expiry: reply["expires"] ?? ""),
+            Self.instructions(
+                token: reply["token"] ?? "", expiry: reply["expires"] ?? "", isForGateways: isForGateways),
             json: .object(reply.fields.map { ($0, .text($1)) }))
     }
 
@@ -57,13 +58,22 @@ package struct TokenClient {
             StatusScreen.table(["NODE", "ID", "STATE", "EXPIRES"], rows), json: .object([("tokens", .list(tokens))]))
     }
 
+    package func revokeGatewayKey(id: String) throws(CommandFailure) {
+        guard let master = try client.overview().master else {
+            throw CommandFailure("the cluster has no master, so no key can be revoked now", .unavailable)
+        }
+        try client.run(.revokeGatewayKey(id: id), on: master.id)
+        terminal.result(
+            ["No gateway whose key begins with \(id) is admitted any more."], json: .object([("revoked", .text(id))]))
+    }
+
     package func revoke(id: String) throws(CommandFailure) {
         guard let issuer = try allTokens().first(where: { $0[1] == id })?[0].flatMap({ Int($0) }) else {
             throw CommandFailure("no reachable node has issued that token; ddbnode token list shows the IDs")
         }
         try client.run(.revokeToken(id: id), on: issuer)
         terminal.result(
-            ["The token \(id) is revoked. Nodes that have joined with it stay."],
+            ["The token \(id) is revoked. Nodes and gateways that have joined with it stay."],
             json: .object([("revoked", .text(id))]))
     }
 }

@@ -89,7 +89,8 @@ package struct AdminGateway {
             Privilege.operateCluster.check(client) { refusal in
                 if let refusal { done(refusal) } else { Privilege.importAccounts.check(client, done: done) }
             }
-        case .acknowledge, .history, .inspect, .createToken, .listTokens, .revokeToken, .importing, .backup, .relayed:
+        case .acknowledge, .history, .inspect, .createToken, .createGatewayToken, .listTokens, .revokeToken, .revokeGatewayKey, .importing, .backup,
+            .relayed:
             Privilege.operateCluster.check(client, done: done)
         case .verify(let scope): Privilege.read(scope).check(client, done: done)
         case .events, .digests, .sessions, .settings, .remove, .rebuild, .promote, .switchover, .pause, .resume, .reload, .restart, .shutdown:

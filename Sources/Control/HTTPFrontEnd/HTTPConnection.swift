@@ -2,6 +2,8 @@ import Authentication
 import EventLoop
 import HTTPProtocol
 import SessionRuntime
+import SystemIO
+import TLS
 import Telemetry
 
 /// An HTTP connection. It handles one request at a time, each within the timeout of `ClientService.httpConnections`.
@@ -26,6 +28,19 @@ final class HTTPConnection: ChannelHandler {
         peerHost = PeerHost(of: channel.descriptor)
         self.requestHandler = perform
         channel.highWaterBytes = 64 << 10
+    }
+
+    static func listen(_ bound: Listener.BoundSocket, _ service: ClientService, perform: @escaping (HTTPConnection, HTTPRequest) -> Void)
+        throws(SystemError)
+    {
+        let accept: (Int32) -> Void = { descriptor in
+            let channel: Channel = Channel(service.environment.loop, descriptor)
+            channel.makeTLSTransport = { service.environment.sharedState.encryption.makeIncomingTransport() }
+            let connection: HTTPConnection = HTTPConnection(service, channel, perform: perform)
+            do throws(SystemError) { try channel.start(connection) } catch { return service.environment.reportShortage(of: .descriptors) }
+            connection.renewDeadline()
+        }
+        _ = try Listener(service.environment.loop, bound, accepted: accept) { _ in service.environment.reportShortage(of: .descriptors) }
     }
 
     func renewDeadline() {

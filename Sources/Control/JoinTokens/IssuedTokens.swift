@@ -10,6 +10,10 @@ package struct IssuedTokens {
         fileprivate let key: String
         package let expiry: Int
         fileprivate var isRevoked: Bool
+        package let isForGateways: Bool
+
+        /// Release 0.2.0 takes any word but `issued` for a revocation, so it never gives the secret for a gateway's token.
+        fileprivate var word: String { isRevoked ? "revoked" : isForGateways ? "gateway" : "issued" }
 
         package var id: String { JoinToken.id(ofKey: key) }
         package func state(at now: Int) -> State { isRevoked ? .revoked : now < expiry ? .valid : .expired }
@@ -39,7 +43,10 @@ package struct IssuedTokens {
         for line in text.split(separator: "\n") {
             let fields: [String] = line.split(separator: " ").map(String.init)
             if fields.count >= 3 {
-                entries.append(Entry(key: fields[0], expiry: Int(fields[1]) ?? 0, isRevoked: fields[2] != "issued"))
+                entries.append(
+                    Entry(
+                        key: fields[0], expiry: Int(fields[1]) ?? 0,
+                        isRevoked: !["issued", "gateway"].contains(fields[2]), isForGateways: fields[2] == "gateway"))
             }
         }
     }
@@ -51,7 +58,7 @@ package struct IssuedTokens {
             }
             entries.remove(at: unusable)
         }
-        entries.append(Entry(key: token.key, expiry: expiry, isRevoked: false))
+        entries.append(Entry(key: token.key, expiry: expiry, isRevoked: false, isForGateways: token.isForGateways))
         try save()
     }
 
@@ -76,7 +83,7 @@ package struct IssuedTokens {
     }
 
     private func save() throws(Failure) {
-        let text = entries.map { "\($0.key) \($0.expiry) \($0.isRevoked ? "revoked" : "issued")\n" }.joined()
+        let text = entries.map { "\($0.key) \($0.expiry) \($0.word)\n" }.joined()
         do { try TextFile.replaceChecksummed(path, with: text) } catch {
             throw Failure(reason: "\(path) can't be written: \(error)")
         }

@@ -5,6 +5,7 @@ import Digests
 /// The reply to a valid join token: everything that a new node needs in order to write its configuration.
 package struct JoinGrant: Equatable, Sendable {
     package let issuerProof: String
+    /// The cluster's secret, or the text of a gateway's key.
     package let secret: [UInt8]
     package let master: NodeAddress
     package let memberAddresses: [String]

@@ -15,13 +15,20 @@ package struct JoinToken: Equatable, Sendable, CustomStringConvertible {
 
     package static let defaultLifetimeSeconds: Int = 86_400
     package static let lifetimeRange: ClosedRange<Int> = 1...30 * 86_400
-    private static let format: String = "ddb1"
+    /// The ID of a gateway's key is that of its token, followed by eight random digits.
+    package static let gatewayKeyIDLengths: Set<Int> = [12, 20]
+    private static let format: String = "ddb1", gatewayFormat: String = "ddb2"
 
     package let clusterName: String
     package let issuer: NodeAddress
+    /// Whether the token yields a gateway's key instead of the cluster's secret. The issuer does not rely on this.
+    package let isForGateways: Bool
     let key: String
 
-    package init(clusterName: String, issuer: NodeAddress) throws(Digests.RandomSourceError) {
+    package init(clusterName: String, issuer: NodeAddress, isForGateways: Bool = false) throws(Digests
+        .RandomSourceError)
+    {
+        self.isForGateways = isForGateways
         self.clusterName = clusterName
         self.issuer = issuer
         key = try Digests.randomHex(16)
@@ -33,14 +40,16 @@ package struct JoinToken: Equatable, Sendable, CustomStringConvertible {
 
     /// The text has the form `ddb1:<cluster>:<host>:<port>:<key><checksum>`, and needs no quotes in a shell.
     package var description: String {
-        let text = [Self.format, clusterName, issuer.host, "\(issuer.port)", key].joined(separator: ":")
+        let text = [isForGateways ? Self.gatewayFormat : Self.format, clusterName, issuer.host, "\(issuer.port)", key]
+            .joined(separator: ":")
         return text + Digests.hex(Array(Digests.sha256(Array(text.utf8)).prefix(2)))
     }
 
     package init(_ text: String) throws(ParseError) {
         let parts = text.split(separator: ":", omittingEmptySubsequences: false)
         guard parts[0].hasPrefix("ddb"), Int(parts[0].dropFirst(3)) != nil else { throw .notAToken }
-        guard parts[0] == Self.format else { throw .laterFormat }
+        isForGateways = parts[0] == Self.gatewayFormat
+        guard isForGateways || parts[0] == Self.format else { throw .laterFormat }
         guard parts.count >= 5, let port = UInt16(parts[parts.count - 2]) else { throw .damaged }
         clusterName = String(parts[1])
         issuer = NodeAddress(host: parts[2..<parts.count - 2].joined(separator: ":"), port: port)

@@ -24,7 +24,13 @@ package enum StatusScreen {
         if notes.isEmpty, cluster.level != .well, let master = cluster.master {
             notes = ["Node \(master.id): \(master.health)"]
         }
+        let gateways: [[String?]] = cluster.gateways.map {
+            [$0.name, $0.address, "\($0.clientCount)", $0.version, $0.keyID.isEmpty ? nil : $0.keyID]
+        }
+        let gatewayLines: [String] =
+            gateways.isEmpty ? [] : [""] + table(["GATEWAY", "ADDRESS", "CLIENTS", "VERSION", "KEY"], gateways)
         return ["Cluster \(cluster.name) is \(cluster.healthName). \(cluster.verdict)", ""] + table(header, rows)
+            + gatewayLines
             + (notes.isEmpty ? [] : [""] + notes)
     }
 

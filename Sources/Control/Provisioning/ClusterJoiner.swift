@@ -1,21 +1,17 @@
 import AdminAPI
 package import AdminClient
 import ClusterModel
-import Console
-import Digests
 import Glibc
 package import JoinTokens
 import Maintenance
 import NodeConfig
 import NodeLogging
 import Replication
-import SystemIO
 import Telemetry
 
 /// `ddbnode join`: exchanges a token for the cluster's secret and settings, and sets up a new node with them.
 package struct ClusterJoiner {
     private static let clockOffsetSecondsMax: Int = 60
-    private static let startingSecondsMax: Int = 60
 
     private let installation: Installation
     private let token: JoinToken
@@ -32,7 +28,7 @@ package struct ClusterJoiner {
                 "the other nodes cannot reach \(installation.address); give this machine's network address with --listen",
                 .usage)
         }
-        let grant = try redeem(terminal)
+        let grant = try TokenRedeemer(token: token).redeem(terminal)
         if let refusal = Self.refusal(of: grant, serverVersion: serverVersion, unixTimeMs: Int(WallClock.unixTimeMs()))
         {
             throw CommandFailure(refusal)
@@ -61,44 +57,6 @@ package struct ClusterJoiner {
             ["The configuration is in \(installation.configPath), and the data in \(installation.dataPath).", ""]
                 + (outcome ?? installation.startInstructions),
             json: .object(installation.json + fields))
-    }
-
-    private func redeem(_ terminal: Terminal) throws(CommandFailure) -> JoinGrant {
-        guard let nonce = try? Digests.randomHex(16) else {
-            throw CommandFailure("the system's random source is not readable")
-        }
-        let deadline = ContinuousClock.now + .seconds(Self.startingSecondsMax)
-        while true {
-            do throws(CommandConnection.Failure) {
-                let connection = try CommandConnection.open(NodeAccess(.address(token.issuer), tls: ConsoleTLS()))
-                let hash = connection.peerCertificateHash ?? []
-                let rows = try connection.request(token.request(nonce: nonce, certificateHash: hash).line).rows
-                guard let grant = JoinGrant(rows: rows),
-                    token.isIssuerProof(grant.issuerProof, nonce: nonce, certificateHash: hash)
-                else {
-                    throw .refused(.auth, message: "it cannot prove that it issued this token, so it is not trusted")
-                }
-                return grant
-            } catch {
-                guard case .refused(.notReady, let reason) = error, ContinuousClock.now < deadline else {
-                    throw failure(error)
-                }
-                terminal.progress(reason)
-                SystemThread.pause(milliseconds: 1000)
-            }
-        }
-    }
-
-    private func failure(_ error: CommandConnection.Failure) -> CommandFailure {
-        switch error {
-        case .unreachable(let reason):
-            CommandFailure(
-                "the node \(token.issuer), which issued the token, is unreachable: \(reason); check that it runs and that no firewall blocks its port, "
-                    + "or create a token on another node")
-        case .refused(.unknownCommand, _):
-            CommandFailure("incompatible version: the release on \(token.issuer) takes no tokens; upgrade it")
-        case .refused(_, let message): CommandFailure("\(token.issuer) refused to admit this node: \(message)")
-        }
     }
 
     /// Returns the reason why this machine cannot join, or nil if it can.

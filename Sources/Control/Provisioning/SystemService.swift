@@ -50,6 +50,20 @@ package enum SystemService {
         ProcessCommand("systemctl", ["daemon-reload"]).run()
     }
 
+    /// Lets a gateway's unit create its socket. systemd creates a directory under /run again after each boot.
+    static func configure(socket: String?) throws(SystemError) {
+        let dropIn: String = dropInDirectory + "/socket.conf"
+        guard let folder = socket.map(TextFile.parentDirectory), canUse(folder + "/"), folder != "/run" else {
+            return FileIO.removeIfPresent(dropIn)
+        }
+        let setting: String =
+            folder.hasPrefix("/run/")
+            ? "RuntimeDirectory=\(folder.dropFirst(5))\nRuntimeDirectoryPreserve=yes" : "ReadWritePaths=\(folder)"
+        try FileIO.createDirectories(dropInDirectory, mode: 0o755)
+        try TextFile.replace(dropIn, with: "[Service]\n\(setting)\n")
+        chmod(dropIn, 0o644)
+    }
+
     static func start() throws(CommandFailure) {
         for verb in ["enable", "restart"] {
             let output: ProcessCommand.Output = systemctl(verb)

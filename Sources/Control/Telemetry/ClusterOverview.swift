@@ -67,6 +67,7 @@ package struct ClusterOverview: Equatable, Sendable {
     package var verdict: String = ""
     package var failuresTolerated: Int?
     package var isFailoverPaused: Bool = false
+    package var gateways: [GatewayStatus] = []
 
     package init(name: String, reportedBy: Int, members: [Member]) {
         self.name = name
@@ -87,11 +88,18 @@ package struct ClusterOverview: Equatable, Sendable {
         ]
     }
 
-    package var json: JSONValueTree { .object(fields + [("nodes", .list(members.map { .object([("id", .number($0.id))] + $0.fields) }))]) }
+    package var json: JSONValueTree {
+        .object(
+            fields + [("nodes", .list(members.map { .object([("id", .number($0.id))] + $0.fields) })), ("gateways", .list(gateways.map(\.json)))])
+    }
 
     package var rows: [[String?]] {
         fields.map { [nil, $0, $1.scalarText] } + members.flatMap { member in member.fields.map { ["\(member.id)", $0, $1.scalarText] } }
+            + gatewayRows
     }
+
+    /// The value has a gateway's fields, separated by spaces.
+    private var gatewayRows: [[String?]] { gateways.map { [nil, "gateway", $0.row.map { $0 ?? "" }.joined(separator: " ")] } }
 
     /// Returns nil if the rows are not an overview. Unknown names are ignored.
     package init?(rows: [[String?]]) {
@@ -103,5 +111,9 @@ package struct ClusterOverview: Equatable, Sendable {
         verdict = own["verdict"] ?? ""
         failuresTolerated = own["failures_tolerated"].flatMap { Int($0) }
         isFailoverPaused = own["failover_paused"] == "true"
+        for row in rows where row.count == 3 && row[1] == "gateway" {
+            let fields: [String?] = (row[2] ?? "").split(separator: " ", omittingEmptySubsequences: false).map { String($0) }
+            if let gateway = GatewayStatus(row: fields) { gateways.append(gateway) }
+        }
     }
 }

@@ -98,6 +98,7 @@ package struct ClusterSummary: Sendable {
         }
         var overview = ClusterOverview(name: clusterName, reportedBy: localReport.id, members: members)
         (overview.level, overview.verdict) = healthVerdict
+        overview.gateways = masterReport?.gateways ?? []
         overview.failuresTolerated = masterReport?.failuresTolerated
         overview.isFailoverPaused = reports.contains(where: \.isFailoverPaused)
 
@@ -113,6 +114,7 @@ package struct ClusterSummary: Sendable {
             ("verdict", .text(verdict.explanation)),
             ("failures_tolerated", .number(masterReport?.failuresTolerated)), ("pause", .boolean(reports.contains(where: \.isFailoverPaused))),
             ("members", .list(memberIDs.map { .object(memberJSONFields($0, isForOperator)) })),
+            ("gateways", .list((masterReport?.gateways ?? []).map(\.json))),
         ])
     }
 

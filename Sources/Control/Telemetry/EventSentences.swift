@@ -32,6 +32,7 @@ package enum EventSentences {
         "two clusters have this name": "Two clusters have the same name: {why}.",
         "an operator's command": "The command \"{command}\" was sent by {by}. The answer was: {answer}.",
         "configuration reloaded": "The node reloaded its configuration. Changed: {changed}. Waiting for a restart: {need_restart}.",
+        "a gateway has received a key": "A gateway has received the key {key}.",
         "the cluster's secret was changed": "The cluster's secret was changed.",
         "the certificate was changed": "The node has a new certificate, which expires in {days_left} days.",
         "a client was disconnected whose certificate counts no more":

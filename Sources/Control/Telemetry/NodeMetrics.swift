@@ -136,19 +136,8 @@ package struct NodeMetrics: Sendable {
     }
 
     private func writeClientMetrics(_ out: inout PrometheusWriter) {
-        let all = loopCounters.reduce(into: LoopCounters()) { $0.add($1.measures) }
-        let groups = StatementGroup.allCases.map { (label("class", $0.metricLabel), all.statementsByGroup[$0.rawValue]) }
-        out.writeHistograms(
-            "statement_duration", "The latency of clients' statements, until the end of the reply.", groups.map { ($0, $1.durations) })
-        out.writeCounters("statement_errors", "Statements that failed or were refused.", groups.map { ($0, $1.errorCount) })
-        out.writeCounters("statement_rows", "Rows returned or changed by statements.", groups.map { ($0, $1.rowCount) })
-        out.writeCounters("statements_forwarded", "Statements forwarded to the master.", groups.map { ($0, $1.forwardedCount) })
-        out.writeCounters("slow_statements", "Statements that took log.slowMs or longer.", [("", all.slowStatementCount)])
-        out.writeCounters("direct_statements", "Statements of this node's clients that took the direct path.", [("", all.directStatementCount)])
-        out.writeCounters("replays_completed", "Transactions that continued on a new master.", [("", all.completedReplayCount)])
-        out.writeCounters("replays_failed", "Transactions whose replay on a new master failed.", [("", all.failedReplayCount)])
-        out.writeGauge("sessions", "Connected clients.", nodeReport.clientCount)
-        out.writeGauge("sessions_max", "The limit on connected clients.", clientsMax)
+        out.writeSessionMetrics(loopCounters.map(\.measures), clientCount: nodeReport.clientCount, clientsMax: clientsMax)
+        out.writeGauge("gateways", "On the master: the gateways that it has admitted.", nodeReport.isMaster ? nodeReport.gateways.count : nil)
         out.writeGauges(
             "pool_connections", "Database connections for clients.",
             [(label("state", "in_use"), poolUsage.inUse), (label("state", "idle"), poolUsage.idle)])

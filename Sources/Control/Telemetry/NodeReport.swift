@@ -52,6 +52,9 @@ package struct NodeReport: Equatable, Sendable {
     /// Whether `healthText` describes a problem.
     package var hasHealthProblem: Bool = false
 
+    /// On a master, the gateways that it has admitted.
+    package var gateways: [GatewayStatus] = []
+
     package init() {}
 
     package var isMaster: Bool { role == .master }
@@ -69,6 +72,7 @@ package struct NodeReport: Equatable, Sendable {
 }
 
 /// The wire format has four rows: strings, flags, numbers and optional numbers. New fields must be appended to the end of their row.
+/// Each gateway has a further row, which begins with the word `gateway`.
 extension NodeReport {
     private var roleName: String {
         get { role?.rawValue ?? "" }
@@ -101,7 +105,7 @@ extension NodeReport {
             Self.textKeyPaths.map { self[keyPath: $0] }, Self.flagKeyPaths.map { String(self[keyPath: $0]) },
             Self.numberKeyPaths.map { String(self[keyPath: $0]) },
             Self.optionalNumberKeyPaths.map { self[keyPath: $0].map { String($0) } },
-        ]
+        ] + gateways.map { ["gateway"] + $0.row }
     }
 
     package init?(rows: [[String?]]) {
@@ -110,5 +114,6 @@ extension NodeReport {
         for (member, text) in zip(Self.flagKeyPaths, rows[1]) { self[keyPath: member] = text == "true" }
         for (member, text) in zip(Self.numberKeyPaths, rows[2]) { self[keyPath: member] = text.flatMap { Int($0) } ?? 0 }
         for (member, text) in zip(Self.optionalNumberKeyPaths, rows[3]) { self[keyPath: member] = text.flatMap { Int($0) } }
+        gateways = rows[4...].filter { $0.first == "gateway" }.compactMap { GatewayStatus(row: Array($0.dropFirst())) }
     }
 }

@@ -6,4 +6,6 @@ package enum NodeKind: String, Sendable, CaseIterable {
     case slave
     /// Votes in elections but stores no data.
     case witness
+    /// Forwards the sessions of an application to the master. It is no member of the cluster.
+    case gateway
 }

@@ -7,6 +7,8 @@ package import StatementGate
 package struct NodeFacts: Sendable, Equatable {
     package var settings: NodeSettings
     package var id: NodeID
+    /// Nil unless this is a gateway.
+    package var gateway: GatewayFacts?
     /// The UUID of the data directory, which identifies the node within its cluster.
     package var uuid: String
     package var advertisedAddress: String
@@ -57,6 +59,23 @@ package struct NodeFacts: Sendable, Equatable {
         self.advertisedAddress = address
     }
 
+    /// On a gateway: the reason why it cannot serve a new client now, as a sentence.
+    package var gatewayProblem: String? {
+        if gateway?.isDraining == true { return "This gateway is stopping." }
+        return masterAddress == nil ? "Not serving: \(noMasterReason)." : nil
+    }
+
     /// The master's address for messages: `host:port`, or `-`.
     package var masterDescription: String { masterAddress?.description ?? "-" }
+}
+
+package struct GatewayFacts: Sendable, Equatable {
+    /// The name by which the master knows this run of the gateway.
+    package let instance: String
+    /// The slot of the sessions' IDs. Nil until the first master has admitted the gateway.
+    package var slot: UInt32?
+    package var reachableNodeCount: Int = 0
+    package var isDraining: Bool = false
+
+    package init(instance: String) { self.instance = instance }
 }

@@ -47,8 +47,9 @@ import TableChecksums
     private lazy var changes: MasterChanges = MasterChanges(self, database, members)
     private lazy var roleController: RoleController = RoleController(self, database, members, changes)
     private lazy var leaderSearch: LeaderSearch = LeaderSearch(self, members)
+    private lazy var gateways: GatewayService = GatewayService(self, database) { [unowned self] in reporter.isFirstStartPending }
     private lazy var unhealthyHandover: UnhealthyMasterHandover = UnhealthyMasterHandover(self, changes)
-    private lazy var admin: ClusterAdmin = ClusterAdmin(self, database, changes, reporter)
+    private lazy var admin: ClusterAdmin = ClusterAdmin(self, database, changes, reporter, gateways)
     private(set) lazy var importKeeper: ImportKeeper = ImportKeeper(
         context, duty: { [unowned self] in database.settingsDuty }, mysqlAddress: { [unowned self] in reporter.reachableMySQLAddress },
         changed: { [unowned self] in
@@ -56,10 +57,12 @@ import TableChecksums
             database.importPhaseChanged()
         })
     private(set) lazy var backup: BackupService = BackupService(context, delegate: self)
-    private(set) lazy var reporter: NodeReporter = NodeReporter(self, database, members, changes.failoverPause, leaderSearch)
-    private(set) lazy var peers: PeerService = PeerService(self, members, admin)
+    private(set) lazy var reporter: NodeReporter = NodeReporter(self, database, members, changes.failoverPause, leaderSearch, gateways)
+    private(set) lazy var peers: PeerService = PeerService(self, members, admin, gateways)
     private(set) lazy var peerQueries: PeerQueries = PeerQueries(context, clients) { [unowned self] in elections.address(of: $0) }
-    private(set) lazy var clients: ClientLoops = ClientLoops(context, on: threads, delegate: self, admin: admin) { [unowned self] in reporter.facts }
+    private(set) lazy var clientAccess: ClientAccess = ClientAccess(context, on: threads, delegate: self, admin: admin) { [unowned self] in
+        reporter.facts
+    }
     private(set) lazy var elections: ElectionDriver = ElectionDriver(context, for: roleController, seed: .random(in: .min ... .max))
     private(set) lazy var snapshots: SnapshotServer = SnapshotServer(context, for: roles)
     private(set) lazy var verifier: Verifier = Verifier(context, for: roles)
@@ -80,6 +83,8 @@ import TableChecksums
         context.probe.onChecked = { [unowned self] in unhealthyHandover.handOverIfUnhealthy() }
         scheduleTick()
     }
+
+    var clients: ClientLoops { clientAccess.loops }
 
     func start(in process: any NodeProcess) {
         self.process = process
@@ -110,7 +115,7 @@ import TableChecksums
         // The timer's strong reference keeps this `Node` alive for as long as the process runs.
         context.loop.after(milliseconds: Self.tickMs) { [self] in
             guard !context.isStopping else { return }
-            clients.pollPrivilegesAndViews()
+            clientAccess.pollPrivilegesAndViews()
             reporter.masterMySQLAddress = peerQueries.mysqlAddress(ofMaster: roles.masterAddress)
             database.tick()
             importKeeper.tick()
@@ -208,7 +213,7 @@ extension Node: SessionDelegate {
 
 extension Node: MasterDelegate {
     var preAuthLimiter: PreAuthConnectionLimiter { peers.unauthenticated }
-    var transactionIDs: any TransactionIDKeeper { clients.outcomeMaintenance }
+    var transactionIDs: any TransactionIDKeeper { clientAccess.outcomeMaintenance }
     var clusterProblem: String? { reporter.health.problem }
     var localProblem: String? { reporter.localProblem }
     var readAvailabilityHint: String { reporter.servesReads ? "; reads still work here" : "" }

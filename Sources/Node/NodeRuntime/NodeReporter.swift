@@ -40,19 +40,21 @@ import Telemetry
     private let membership: MembershipKeeper
     private let failoverPause: FailoverPause
     private let leaderSearch: LeaderSearch
+    private let gateways: GatewayService
     private let context: NodeContext
     private let startedMs = EventLoop.nowMs()
     private let startedAtUnixMs: Int = Int(WallClock.unixTimeMs())
 
     init(
         _ node: any NodeServices, _ supervisor: DatabaseSupervisor, _ membership: MembershipKeeper, _ failoverPause: FailoverPause,
-        _ leaderSearch: LeaderSearch
+        _ leaderSearch: LeaderSearch, _ gateways: GatewayService
     ) {
         self.node = node
         self.supervisor = supervisor
         self.membership = membership
         self.failoverPause = failoverPause
         self.leaderSearch = leaderSearch
+        self.gateways = gateways
         context = node.context
     }
 
@@ -272,6 +274,7 @@ extension NodeReporter: MonitoredNode {
             report.isImporting = true
             report.progressText = refusal.messageText
         }
+        report.gateways = gateways.statuses
         report.isFailoverPaused = isFailoverPaused
         report.hasAutomaticFailover = isAutoFailoverActive
         report.isInContactWithMaster = roles.leaderLink?.hasRecentHeartbeat ?? false

@@ -30,6 +30,7 @@ import Snapshots
     var roles: RoleState { get }
     var elections: ElectionDriver { get }
     var clients: ClientLoops { get }
+    var clientAccess: ClientAccess { get }
     var monitor: Monitor { get }
     var snapshots: SnapshotServer { get }
     var verifier: Verifier { get }

@@ -5,6 +5,8 @@ package protocol Transport: AnyObject {
     /// Whether the handshake authenticated the peer as a node of this cluster.
     var isPeerClusterNode: Bool { get }
 
+    /// The ID of the gateway key with which the peer has authenticated, if any.
+    var gatewayKeyID: String? { get }
     /// The negotiated parameters, or nil before the handshake completes.
     var negotiatedTLS: NegotiatedTLS? { get }
     /// The common name (CN) in the peer's certificate, or nil if the peer presented no valid certificate.
@@ -22,6 +24,10 @@ package protocol Transport: AnyObject {
     func encrypt(_ bytes: [UInt8], into wire: inout [UInt8]) throws(TransportError)
     /// Appends the notification that no more data will be sent.
     func appendCloseNotify(into wire: inout [UInt8])
+}
+
+extension Transport {
+    package var gatewayKeyID: String? { nil }
 }
 
 /// The negotiated TLS parameters of a connection, and the identity in the peer's certificate.

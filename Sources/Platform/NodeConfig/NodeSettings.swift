@@ -23,6 +23,7 @@ package struct NodeSettings: Sendable, Equatable {
     /// Nil means `./ddbnode-data/node-<port>`.
     package var dataDirectory: String?
     package var cluster = ClusterSettings()
+    package var gateway: GatewaySettings = GatewaySettings()
     package var tls = TLSSettings()
     package var authentication = Authentication.none
     package var database = DatabaseSettings()
@@ -57,6 +58,8 @@ package struct NodeSettings: Sendable, Equatable {
             listenAddress = listenAddress ?? NodeAddress(host: "127.0.0.1", port: 7001)
         case .slave, .witness:
             break
+        case .gateway:
+            if mysql.listenMode == .automatic { mysql.listenMode = .addresses([GatewaySettings.defaultAddress]) }
         }
     }
 }
@@ -150,6 +153,15 @@ package struct ClusterSettings: Sendable, Equatable {
     package var secretFile: String?
     /// The previous secret, which other nodes may still use during rotation.
     package var formerSecretFile: SecretInFile?
+}
+
+/// Settings for the role `gateway`.
+package struct GatewaySettings: Sendable, Equatable {
+    package static let defaultAddress: NodeAddress = NodeAddress(host: "127.0.0.1", port: 3306)
+
+    /// The gateway's keys, separated by spaces and the newest first. They are read from `keyFile` if that is set.
+    package var key: Secret?
+    package var keyFile: String?
 }
 
 package struct SecretInFile: Sendable, Equatable {

@@ -11,7 +11,8 @@ extension SettingKey {
     private static let nodeKeys = [
         SettingKey(
             "role", \.role, .enumCase, flag: FlagBinding("--role", \.role), fallback: "none: required without `peers` or `ddbnode init`",
-            "The role at the first start: a master accepts writes, a slave follows it, and a witness only votes."),
+            "The role at the first start: a master accepts writes, a slave follows it, a witness only votes, and a [gateway](Gateway.md) only forwards."
+        ),
         SettingKey(
             "id", \.id, ValueFormat.nodeID.optional(), flag: FlagBinding("--id", \.nodeID), fallback: "1 for a master; the master assigns the others",
             "The node's permanent ID in the cluster."),
@@ -47,7 +48,7 @@ extension SettingKey {
             "Labels of this node, such as `{\"dc\": \"east\"}`. The probe `/replica?tag_dc=east` passes only on nodes with that label."),
         SettingKey(
             "master", \.masterAddress, connectAddressFormat.optional(), flag: FlagBinding("--master", \.masterAddress),
-            "The address at which a slave or witness joins the cluster. It is not allowed for a master."),
+            "The address at which a slave, witness or gateway reaches the cluster. It is not allowed for a master."),
         SettingKey(
             "peers", \.peers, .addressList,
             "The addresses of all initial nodes, equal on each. It replaces `role` and `master`, and the nodes [bootstrap one cluster](Containers.md#peers)."
@@ -69,6 +70,12 @@ extension SettingKey {
         SettingKey(
             "cluster.formerSecretFile", \.cluster.formerSecretFile, ValueFormat.secretInFile.optional(), reloadable: true,
             "A file with the previous secret, which is still accepted during a rotation."),
+        SettingKey(
+            "gateway.key", \.gateway.key, ValueFormat.secret(16...Secret.bytesMax).optional(), reloadable: true,
+            "A gateway's [key](Gateway.md#keys). This key or `gateway.keyFile` is required if the cluster has a secret."),
+        SettingKey(
+            "gateway.keyFile", \.gateway.keyFile, ValueFormat.path.optional(), reloadable: true,
+            "A file with the key, accessible only to its owner. It replaces `gateway.key`, and the gateway rewrites it when the secret changes."),
         SettingKey(
             "tls.nodes", \.tls.nodeEncryption, .enumCase,
             "Nodes with a secret encrypt their traffic. `require` refuses nodes that connect without TLS, and `prefer` accepts them."),

@@ -6,6 +6,8 @@ import Glibc
 /// A check is skipped if one of its settings is already invalid, to avoid reporting the same mistake twice.
 extension SettingsDraft {
     mutating func validate() {
+        if settings.role == .gateway { return checkGateway() }
+        for key in ["gateway.key", "gateway.keyFile"] where isSpecified(key) { recordError(key, "is for a gateway only: take this out") }
         checkRole()
         checkAddresses()
         checkMySQL()
@@ -27,7 +29,7 @@ extension SettingsDraft {
         switch settings.role {
         case .master:
             if isSpecified("master") { recordError("master", "a master follows nobody: take this out, or make the node a slave") }
-        case .slave, .witness:
+        case .slave, .witness, .gateway:
             if !isSpecified("master") {
                 recordError("master", "must be given for a \(settings.role.rawValue): --master host:port, or \"master\" in the file")
             } else if isValid("master"), isValid("listen"), let master = settings.masterAddress,
@@ -59,6 +61,38 @@ extension SettingsDraft {
             !isSpecified("cluster.secretFile")
         else { return }
         recordError("peers", "these nodes need a secret to recognize each other: set cluster.secret or cluster.secretFile, the same on each")
+    }
+
+    private static let gatewayKeyPrefixes: [String] = [
+        "role", "master", "peers", "data", "cluster.name", "gateway.", "mysql.listen", "mysql.socket", "mysql.multiStatements", "http.listen",
+        "tls.clients", "tls.certificate", "tls.key", "tls.version", "tls.ciphers", "tls.groups", "loops", "limits.connectionsMax", "limits.lineBytes",
+        "limits.pipelinedRequests", "limits.idleMs", "limits.outputBufferBytes", "limits.all", "session.directPath", "failover.clientWaitMs",
+        "failover.replay", "shutdown.", "log.level", "log.format",
+    ]
+
+    /// Other keys cause only a warning, because an image may set them for its nodes.
+    private mutating func checkGateway() {
+        settings.fillRoleDefaults()
+        for key in SettingKey.all.map(\.path) where isSpecified(key) && !Self.gatewayKeyPrefixes.contains(where: key.hasPrefix) {
+            if key.hasPrefix("cluster.") {
+                recordError(key, "a gateway must not have the cluster's secret: take this out, and give it a key with ddbnode join --gateway")
+            } else {
+                recordWarning(key, "has no effect on a gateway")
+            }
+        }
+        if !isSpecified("master"), !isSpecified("peers") {
+            recordError("master", "must be given for a gateway: --master host:port of any node, or \"peers\" in the file")
+        }
+        if settings.limits.connectionsMax > 100_000 { recordError("limits.connectionsMax", "must be at most 100000 on a gateway") }
+        if settings.mysql.listenMode == .off, !isSpecified("mysql.socket") {
+            recordError("mysql.listen", "a gateway needs an address for its application: give one, or mysql.socket")
+        }
+        if isSpecified("gateway.key"), isSpecified("gateway.keyFile") {
+            recordError("gateway.keyFile", "give either this or gateway.key, not both")
+        } else if let path = settings.gateway.keyFile {
+            settings.gateway.key = readSecret(from: path, for: "gateway.keyFile", bytesMin: 16)
+        }
+        checkTLS()
     }
 
     /// A witness runs no SQL, so it needs neither a database nor accounts.
@@ -259,7 +293,7 @@ extension SettingsDraft {
     /// Warns if the configuration file contains a secret and is accessible to other users.
     mutating func warnAboutExposedSecrets(isOpenToOthers: Bool) {
         guard isOpenToOthers else { return }
-        for key in ["cluster.secret", "database.password"] where isSpecified(key) {
+        for key in ["cluster.secret", "database.password", "gateway.key"] where isSpecified(key) {
             recordWarning(key, "others than the file's owner may read this: chmod 600 the file, or put it in a file of its own (\(key)File)")
         }
     }

@@ -10,7 +10,11 @@ package struct ClusterKey: Sendable, Equatable {
     let key: [UInt8]
 
     package init(secret: [UInt8]) {
-        key = Digests.hmacSHA256(key: secret, Array("ddbnode: key between nodes".utf8))
-        pskIdentity = Array("ddbnode \(Digests.hex(Array(Digests.hmacSHA256(key: key, Array("identity".utf8)).prefix(8))))".utf8)
+        self.init(key: Digests.hmacSHA256(key: secret, Array("ddbnode: key between nodes".utf8)), identityPrefix: "ddbnode ")
+    }
+
+    init(key: [UInt8], identityPrefix: String) {
+        self.key = key
+        pskIdentity = Array((identityPrefix + Digests.hex(Array(Digests.hmacSHA256(key: key, Array("identity".utf8)).prefix(8)))).utf8)
     }
 }

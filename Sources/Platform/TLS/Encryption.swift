@@ -120,6 +120,27 @@ package final class Encryption: Sendable {
         state.withLock { $0.secrets == nil || !$0.requiresNodeTLS } || channel.transport?.isPeerClusterNode ?? false
     }
 
+    // MARK: Gateways
+
+    /// On a gateway: sets the keys for connections to nodes, the newest first. Without a key, they are not encrypted.
+    package func setGatewayKeys(_ keys: [GatewayKey]) {
+        let methods: [ConnectMethod] = keys.map { key in
+            ConnectMethod(secret: [], context: Result { () throws(TransportError) in try TLSContext.forOutgoingToNodes([key.preSharedKey]) })
+        }
+        state.withLock { $0.connectMethods = methods }
+        fallbacksByAddress.withLock { $0 = [:] }
+    }
+
+    /// Whether a gateway may use the channel. It needs a key if the cluster has a secret, whatever `tls.nodes` says.
+    package func allowsGateway(_ channel: Channel) -> Bool { state.withLock { $0.secrets == nil } || channel.transport?.gatewayKeyID != nil }
+
+    /// Returns the key that follows from the current secret, if the gateway has connected with another.
+    package func renewedGatewayKey(for channel: Channel) -> GatewayKey? {
+        guard let used = (channel.transport as? TLSTransport)?.gatewayKey, let secret = state.withLock(\.secrets)?.current else { return nil }
+        let current: GatewayKey = GatewayKey(id: used.id, secret: secret)
+        return current == used ? nil : current
+    }
+
     // MARK: Clients
 
     /// Applies the settings to new client connections. Nil disables TLS for clients. If this throws, the previous settings remain.

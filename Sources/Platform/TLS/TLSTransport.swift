@@ -12,6 +12,7 @@ final class TLSTransport: Transport {
     private(set) var isPeerClusterNode = false
     private(set) var negotiatedTLS: NegotiatedTLS?
     private(set) var preSharedKey: ClusterKey?
+    private(set) var gatewayKey: GatewayKey?
     private var encryptedInput = UnsafeRawBufferPointer(start: nil, count: 0)
     private var encryptedOutput: [UInt8] = []
     /// A copy of the identity that outlives `offerPSKCallback`, because OpenSSL reads it after the callback returns.
@@ -109,6 +110,7 @@ final class TLSTransport: Transport {
             throw context.isServer || !error.description.hasSuffix("wrong version number") ? error : .peerHasNoTLS
         }
         isPeerClusterNode = isPeerClusterNode && SSL_session_reused(ssl) == 1
+        if SSL_session_reused(ssl) != 1 { gatewayKey = nil }
         guard context.isServer || context.preSharedKeys.isEmpty || isPeerClusterNode else {
             throw TransportError("the other side does not know this cluster's secret")
         }
@@ -118,6 +120,8 @@ final class TLSTransport: Transport {
             version: String(cString: SSL_get_version(ssl)), cipher: String(cString: SSL_CIPHER_get_name(SSL_get_current_cipher(ssl))),
             certificate: SSL_get_verify_result(ssl) == Int(X509_V_OK) ? certificate?.names : nil)
     }
+
+    var gatewayKeyID: String? { isHandshakeComplete ? gatewayKey?.id : nil }
 
     var peerCommonName: String? {
         guard negotiatedTLS?.certificate != nil, let certificate = SSL_get1_peer_certificate(ssl).map(Certificate.init) else { return nil }
@@ -189,8 +193,14 @@ final class TLSTransport: Transport {
         // OpenSSL calls this callback for each key that the peer offers, until one is usable. Discard the result of any earlier call.
         this.isPeerClusterNode = false
         this.preSharedKey = nil
+        this.gatewayKey = nil
         let wanted = UnsafeBufferPointer(start: identity, count: count)
-        guard let key = this.context.preSharedKeys.first(where: { $0.pskIdentity.elementsEqual(wanted) }) else { return 1 }
+        guard let key = this.context.preSharedKeys.first(where: { $0.pskIdentity.elementsEqual(wanted) }) else {
+            guard let key = GatewayKey(pskIdentity: Array(wanted), among: this.context.preSharedKeys) else { return 1 }
+            session?.pointee = TLSTransport.makePSKSession(ssl, key.preSharedKey)
+            if session?.pointee != nil { this.gatewayKey = key }
+            return 1
+        }
         session?.pointee = TLSTransport.makePSKSession(ssl, key)
         this.isPeerClusterNode = session?.pointee != nil
         this.preSharedKey = key

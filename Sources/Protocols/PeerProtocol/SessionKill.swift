@@ -33,6 +33,9 @@ package struct SessionKill: Equatable, Sendable {
     /// The node that the session's client is connected to.
     package var targetNodeID: UInt32 { SessionID(targetConnectionID)?.nodeNumber ?? 0 }
 
+    /// Nil unless the session's client is connected to a gateway.
+    package var targetGatewaySlot: UInt32? { SessionID(targetConnectionID)?.gatewaySlot }
+
     var fields: [String?] { ["kill", "\(targetConnectionID)", killsQueryOnly ? "query" : "connection", restrictedToUser] }
 
     init?(_ fields: [String?]) {

@@ -46,7 +46,9 @@ package struct CommandHelp: Equatable, Sendable {
         CommandHelp(".cluster", "Shows the cluster's health and the state of every member."),
         CommandHelp(".history", "Lists the recent events of all nodes."),
         CommandHelp(".inspect", "Shows the facts about this node that ddbnode doctor judges."),
-        CommandHelp(".token create <seconds>|list|revoke <id>", "Creates, lists or revokes this node's join tokens."),
+        CommandHelp(
+            ".token create <seconds> [gateway]|list|revoke <id>|revoke-key <id>",
+            "Creates, lists or revokes this node's join tokens, or revokes a gateway's key on the master."),
         CommandHelp(".import <action> [<message>]", "Serves ddbnode import on the master; .import status needs no message."),
         CommandHelp(".backup <action> [<message>]", "Serves ddbnode backup create, restore-table and log search on the master."),
         CommandHelp(".on <node> <command>", "Runs an operator's command on another member."),

@@ -60,6 +60,8 @@ enum DotCommandLine: Equatable {
         case ".link": words.next().flatMap { $0.isDecimal ? Int($0) : nil }.flatMap { words.commandIfAtEnd(.link(version: $0)) }
         case ".peer": words.next().flatMap { $0.isDecimal ? Int($0) : nil }.flatMap { words.commandIfAtEnd(.peer(version: $0)) }
         case ".forwarded": parseForwarded(&words)
+        case ".gateway-link": words.next().flatMap { $0.isDecimal ? Int($0) : nil }.flatMap { words.commandIfAtEnd(.gatewayLink(version: $0)) }
+        case ".gateway-session": parseGatewaySession(&words)
         case ".sql": body(&words)
         default:
             .malformed(code: .unknownCommand, message: "\(truncatedName(name)) is not a command of this node; .help lists them")
@@ -82,10 +84,20 @@ enum DotCommandLine: Equatable {
         switch (words.next(), words.next()) {
         case ("list", nil): .command(.admin(.listTokens))
         case ("revoke", let id?) where id.isShortHexadecimal: words.commandIfAtEnd(.admin(.revokeToken(id: id)))
-        case ("create", let seconds?) where seconds.isDecimal:
-            Int(seconds).flatMap { words.commandIfAtEnd(.admin(.createToken(lifetimeSeconds: $0))) }
+        case ("revoke-key", let id?) where id.isShortHexadecimal: words.commandIfAtEnd(.admin(.revokeGatewayKey(id: id.lowercased())))
+        case ("create", let seconds?) where seconds.isDecimal: Int(seconds).flatMap { parseTokenKind(&words, lifetimeSeconds: $0) }
         default: nil
         }
+    }
+
+    private static func parseTokenKind(_ words: inout ArgumentScanner, lifetimeSeconds: Int) -> DotCommandLine? {
+        guard let kind = words.next() else { return .command(.admin(.createToken(lifetimeSeconds: lifetimeSeconds))) }
+        return kind == "gateway" ? words.commandIfAtEnd(.admin(.createGatewayToken(lifetimeSeconds: lifetimeSeconds))) : nil
+    }
+
+    private static func parseGatewaySession(_ words: inout ArgumentScanner) -> DotCommandLine? {
+        guard let instance = words.next(), instance.isShortHexadecimal, let version = words.next(), version.isDecimal else { return nil }
+        return Int(version).flatMap { words.commandIfAtEnd(.gatewaySession(instance: instance, version: $0)) }
     }
 
     private static func parseJoin(_ words: inout ArgumentScanner) -> DotCommandLine? {

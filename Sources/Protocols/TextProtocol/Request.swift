@@ -35,12 +35,16 @@ package enum Command: Equatable, Sendable {
     case outcome(TransactionID)
     case help
     case quit
-    /// Turns a connection from another node into a replication link. `.help` does not list `link`, `peer` or `forwarded`.
+    /// Turns a connection from another node into a replication link. `.help` does not list this command or those below.
     case link(version: Int)
     /// Switches a connection from another node to the peer protocol.
     case peer(version: Int)
     /// Begins a client session that a slave forwards to the master. Later replies on the connection are binary.
     case forwarded(by: NodeID, version: Int)
+    /// Turns a gateway's connection into a link for `GatewayMessage`s.
+    case gatewayLink(version: Int)
+    /// Begins a client session of the gateway whose link has named this instance. It continues like a forwarded session.
+    case gatewaySession(instance: String, version: Int)
 }
 
 /// How the replies of a connection are written.

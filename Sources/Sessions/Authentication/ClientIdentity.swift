@@ -75,6 +75,9 @@ package final class ClientIdentity {
     /// The hash of the certificate that this node presented to the client.
     package var serverCertificateHash: [UInt8]? { peer?.transport?.localCertificateHash }
 
+    /// The database's hash of the password that the client logged in with, if it is known.
+    package var verifiedCredential: [UInt8]? { account?.passwordHash.map(Digests.sha1) ?? boundConnection?.login.verifiedCredential }
+
     /// Whether the client may do everything without an account.
     package var isOperator: Bool {
         switch authMethod {
@@ -112,7 +115,7 @@ package final class ClientIdentity {
         boundConnection = nil
     }
 
-    private func recordLogin(as account: DatabaseAccount) {
+    private func recordLogin(as account: DatabaseAccount?) {
         self.account = account
         isLoggedIn = true
         isLoggingIn = false
@@ -202,6 +205,18 @@ package final class ClientIdentity {
         node.loop.after(milliseconds: Self.wrongPasswordDelayMs) { [self] in if isConnected { done(ReplyError(.auth, "user or password is wrong")) } }
     }
 
+    // MARK: Logins on a gateway
+
+    package func loginAtMasterBegan() { isLoggingIn = true }
+
+    /// - Parameter user: nil if the cluster has no accounts.
+    package func loginAtMasterSucceeded(user: String?) { recordLogin(as: user.map { DatabaseAccount(user: $0, password: "", host: remoteAddress) }) }
+
+    package func loginAtMasterFailed() {
+        isLoggingIn = false
+        if let formerAccount { recordLogin(as: formerAccount) }
+    }
+
     // MARK: Challenge-response logins
 
     /// Logs in a client of MariaDB's protocol, which answers the database's challenges through `relay`.
@@ -280,6 +295,7 @@ package final class ClientIdentity {
 }
 
 extension ReplyError {
+    package static let unexpectedPassword: ReplyError = ReplyError(.auth, "this node asks for no password (authentication is \"none\"); leave it out")
     package static let authRequired = ReplyError(.authRequired, "log in first: .auth <user> <password>")
     package static let loginTimedOut = ReplyError(
         .idleTimeout, "no login was received within \(Authenticator.loginTimeoutMs) ms; connect again, and send .auth <user> <password> first")

@@ -1,7 +1,6 @@
 package import EventLoop
 package import MariaDBConnector
-package import NodeCore
-import NodeLogging
+package import NodeLogging
 
 /// Queues clients' logins behind the rate limiter. The database checks the passwords.
 @LoopActor package final class LoginQueue: LoginService {
@@ -16,7 +15,8 @@ import NodeLogging
     /// Logins have their own pool, because clients can exhaust the pool for statements.
     private static let connectionsMax = 16
 
-    private let context: NodeContext
+    private let loop: EventLoop
+    private let log: NodeLog
     private let privilegeWatch: PrivilegeWatch
     private let pool: ConnectionPool
     private var rateLimiter = LoginRateLimiter()
@@ -25,10 +25,11 @@ import NodeLogging
     private var timer: TimerID?
     private var lastWarningMs = Int.min / 2
 
-    package init(_ context: NodeContext, _ rights: PrivilegeWatch, _ age: PrivilegeGeneration) {
-        self.context = context
+    package init(_ loop: EventLoop, _ log: NodeLog, _ rights: PrivilegeWatch, _ age: PrivilegeGeneration) {
+        self.loop = loop
+        self.log = log
         self.privilegeWatch = rights
-        pool = ConnectionPool(context.loop, limits: PoolLimits(connectionsMax: Self.connectionsMax, idleMs: 1000), rights: age)
+        pool = ConnectionPool(loop, limits: PoolLimits(connectionsMax: Self.connectionsMax, idleMs: 1000), rights: age)
     }
 
     package func setDatabaseTarget(_ target: DatabaseTarget?) { pool.use(target) }
@@ -95,8 +96,8 @@ import NodeLogging
     }
 
     private func scheduleAdmission(afterMs milliseconds: Int) {
-        context.loop.cancel(timer)
-        timer = context.loop.after(milliseconds: milliseconds) { [weak self] in
+        loop.cancel(timer)
+        timer = loop.after(milliseconds: milliseconds) { [weak self] in
             guard let self else { return }
             self.timer = nil
             self.beginLogins(self.rateLimiter.admitWaitingLogins(nowMs: EventLoop.nowMs()))
@@ -106,7 +107,7 @@ import NodeLogging
     private func warnAboutGuessing(_ wrong: Int, _ host: PeerHost) {
         guard wrong >= LoginRateLimiter.guessingThreshold, EventLoop.nowMs() - lastWarningMs >= Self.warningIntervalMs else { return }
         lastWarningMs = EventLoop.nowMs()
-        context.log.warning("possible password guessing; rate-limiting logins from this address", ["from": "\(host)", "wrong": "\(wrong)"])
+        log.warning("possible password guessing; rate-limiting logins from this address", ["from": "\(host)", "wrong": "\(wrong)"])
     }
 
     /// A summary of the addresses that are guessing passwords, for `.status`.

@@ -24,7 +24,7 @@ enum DotCommand {
 
     private static func isTextProtocolOnly(_ command: Command) -> Bool {
         switch command {
-        case .auth, .format, .link, .peer, .forwarded: true
+        case .auth, .format, .link, .peer, .forwarded, .gatewayLink, .gatewaySession: true
         case .admin, .ping, .role, .wait, .reset, .consistency, .maxStaleness, .kill, .whoami, .id, .outcome, .help, .quit: false
         }
     }

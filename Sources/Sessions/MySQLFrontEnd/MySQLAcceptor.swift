@@ -3,6 +3,7 @@ import ClusterModel
 import Digests
 import EventLoop
 import MySQLProtocol
+import NodeConfig
 import NodeCore
 import NodeLogging
 import SessionMachine
@@ -11,11 +12,30 @@ import SystemIO
 
 /// Accepts connections of the MariaDB client protocol.
 package struct MySQLAcceptor {
+    private static let admissionPollMs: Int = 20
+
     private let service: ClientService
 
     package init(_ service: ClientService) { self.service = service }
 
     package func accepted(_ descriptor: Int32, onMasterPort: Bool = false) {
+        guard service.environment.node.gateway != nil else { return serve(descriptor, onMasterPort: onMasterPort) }
+        serveOnceAdmitted(descriptor, untilMs: EventLoop.nowMs() + service.environment.settings.failover.clientWaitForMasterMs)
+    }
+
+    /// A gateway learns the values of the greeting from its first master.
+    private func serveOnceAdmitted(_ descriptor: Int32, untilMs deadlineMs: Int) {
+        let node: NodeFacts = service.environment.node
+        guard node.gateway?.slot == nil, !node.isStopping, !DescriptorReserve.isReserved(descriptor) else {
+            return serve(descriptor, onMasterPort: true)
+        }
+        guard node.hasServedClients, EventLoop.nowMs() < deadlineMs else {
+            return rejectConnection(Channel(service.environment.loop, descriptor), .noMasterForLogin(node.noMasterReason))
+        }
+        service.environment.loop.after(milliseconds: Self.admissionPollMs) { serveOnceAdmitted(descriptor, untilMs: deadlineMs) }
+    }
+
+    private func serve(_ descriptor: Int32, onMasterPort: Bool) {
         let channel = Channel(service.environment.loop, descriptor)
         if service.environment.node.isStopping { return rejectConnection(channel, .shuttingDown) }
         let isReserved = DescriptorReserve.isReserved(descriptor)

@@ -1,6 +1,5 @@
 import Authentication
 import ClusterModel
-import Digests
 import EventLoop
 import MariaDBConnector
 import MySQLProtocol
@@ -65,7 +64,7 @@ extension MySQLFrontEnd {
         }
         replies.capabilities = response.capabilities.intersection(ServerCapabilities.capabilities)
         guard service.environment.settings.authentication == .accounts else {
-            guard response.authResponse.isEmpty else { return refuse(Self.unexpectedPasswordError, sequence: sequence &+ 1) }
+            guard response.authResponse.isEmpty else { return refuse(.unexpectedPassword, sequence: sequence &+ 1) }
             state = .serving
             return queueSessionSetup(response.capabilities, collation: response.collation, database: response.database, sequence: sequence &+ 1)
         }
@@ -77,8 +76,6 @@ extension MySQLFrontEnd {
         }
     }
 
-    private static let unexpectedPasswordError = ReplyError(.auth, "this node asks for no password (authentication is \"none\"); leave it out")
-
     /// Logs in to the database, and relays its challenges to the client. `done` receives the error, if any, and the next sequence number.
     private func authenticate(
         _ user: [UInt8], _ attributes: [UInt8], _ answer: NativePasswordResponse?, _ options: LoginOptions, sequence: UInt8,
@@ -87,12 +84,18 @@ extension MySQLFrontEnd {
         let handshake = ClientHandshake(attributes: attributes, answer, sequence: sequence) { [unowned self] in replies.send($0, sequence: $1) }
         handshake.isNodeSystemUser = LocalSocket.isSameUser(channel.descriptor)
         state = .loggingIn(handshake)
-        session.logIn(user: String(decoding: user, as: UTF8.self), options, handshake) { [self] error in
+        let finish: (ReplyError?) -> Void = { [self] error in
             guard channel.isOpen else { return }
             state = .serving
             if let salt = handshake.salt { salts.append(salt) }
             done(error, handshake.nextSequence)
             session.received(isInStep: false)
+        }
+        let name: String = String(decoding: user, as: UTF8.self)
+        guard service.environment.node.gateway != nil else { return session.logIn(user: name, options, handshake, done: finish) }
+        session.logInAtMaster(user: name, options, saltSeed: saltSeed, handshake) { [self] result in
+            do throws(ReplyError) { mastersCertificateProof = try result.get() } catch { return finish(error) }
+            finish(nil)
         }
     }
 
@@ -118,14 +121,12 @@ extension MySQLFrontEnd {
         if let database { queuedRequests.append((.sql(SQLText.useStatement(database)), ready)) }
     }
 
-    /// Lets a client verify the node's certificate without a CA. Computing this proof requires the password or its hash.
-    ///
-    /// Source: https://github.com/mariadb-corporation/mariadb-connector-c, `run_plugin_auth`
     private func certificateProof() -> [UInt8] {
-        guard let fingerprint = channel.transport?.localCertificateHash, let hash = session.verifiedCredential, let salt = salts.last else {
+        if let mastersCertificateProof { return [1] + mastersCertificateProof.utf8 }
+        guard let hash = channel.transport?.localCertificateHash, let credential = session.identity.verifiedCredential, let salt = salts.last else {
             return []
         }
-        return [1] + Array(Digests.hex(Digests.sha256(hash + salt + fingerprint)).uppercased().utf8)
+        return [1] + LoginProofs.certificateProof(credential: credential, salt: salt, certificateHash: hash).utf8
     }
 
     // MARK: COM_CHANGE_USER
@@ -138,7 +139,7 @@ extension MySQLFrontEnd {
         closeStatements()
         let collation = change.collation ?? 45
         guard service.environment.settings.authentication == .accounts else {
-            guard change.authResponse.isEmpty else { return enqueue(.fatal(Self.unexpectedPasswordError)) }
+            guard change.authResponse.isEmpty else { return enqueue(.fatal(.unexpectedPassword)) }
             enqueue(.command(.reset), .noReply)
             return queueSessionSetup(replies.capabilities, collation: collation, database: change.database, sequence: 1)
         }

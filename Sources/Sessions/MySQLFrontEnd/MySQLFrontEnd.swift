@@ -26,6 +26,9 @@ final class MySQLFrontEnd: ChannelHandler, FrontEnd {
     let replies: MySQLReplies
     /// The salts that the client has received: the greeting's, then any from the database.
     var salts: [[UInt8]]
+    let saltSeed: [UInt8]
+    /// On a gateway: the proof of its certificate, which the master has computed for the last login.
+    var mastersCertificateProof: String?
     var packetReader: PacketReader
     var state = State.awaitingHandshake
     var statements = ClientStatements()
@@ -51,7 +54,8 @@ final class MySQLFrontEnd: ChannelHandler, FrontEnd {
         self.channel = channel
         replies = MySQLReplies(channel)
         packetReader = PacketReader(payloadBytesMax: service.environment.packetBytesMax)
-        salts = [try Digests.randomBytes(Greeting.saltBytes).map { $0 % 126 + 1 }]
+        saltSeed = try Digests.randomBytes(Greeting.saltBytes)
+        salts = [LoginProofs.salt(fromSeed: saltSeed)]
         channel.highWaterBytes = service.environment.settings.limits.outputBufferBytes
         channel.outputBudget = service.environment.sharedState.outputBudget
     }
@@ -273,7 +277,8 @@ final class MySQLFrontEnd: ChannelHandler, FrontEnd {
         guard replies.hasNoPendingReplies,
             let feed = ReplicaFeed(channel, session, replicaVariables, registration: replicaRegistration?.command, dump: dump)
         else {
-            let advice = session.isRemote ? "on the master port of a slave; connect to mysql.listen" : "now; try again shortly"
+            let advice =
+                session.isRemote ? "on the master port of a slave, or through a gateway; connect to mysql.listen of a node" : "now; try again shortly"
             return refuse(1236, "HY000", "this node's binlog can't be read \(advice)")
         }
         state = .streamingBinlog(feed)

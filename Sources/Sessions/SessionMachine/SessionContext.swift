@@ -44,6 +44,8 @@ package struct NodeConditions {
     /// These two follow `failover.replay`.
     package var replaysTransactions = false, replaysAutocommitWrites = false
     package var knowsMaster = false
+    /// A gateway has the role of a slave, but no database.
+    package var isGateway: Bool = false
     package var isStopping = false
     /// Statements wait for a master only if the node has served clients before.
     package var hasEverBeenReady = false

@@ -238,7 +238,7 @@ package struct SessionMachine {
             guard let write = commit.autocommit else { return replyWithOK(at: position) }
             guard var result = write.result else { return replyWithError(.committedWithoutResult) }
             result.position = position
-            state.recordRecoveredWrite(result)
+            state.recordRecoveredWrite(result, role: context.node.role)
             return reply(.ok(result))
         case .rolledBack:
             state.forwarding.commitResolved(lostOtherState: commit.lostOtherState)
@@ -315,7 +315,7 @@ package struct SessionMachine {
             let isForMaster = state.forwarding.session.isPinnedToMaster || state.isBoundToMaster && context.node.role == .slave
             return isForMaster ? forwardToMaster(statement, context) : runConsistentRead(statement, context)
         }
-        if context.node.isStopping { return replyWithError(.shuttingDown) }
+        if context.node.isStopping { return replyWithError(state.isForwarded ? .noLongerMaster : .shuttingDown) }
         phase = .classifying
         return [.classify(request.sql, request.form)]
     }
@@ -469,8 +469,9 @@ package struct SessionMachine {
     }
 
     /// The node finds a session by its ID. Any other number names a connection of the database that runs the session's statements.
+    /// A gateway cannot check privileges, so its master performs every kill.
     private mutating func kill(_ target: [UInt8], _ statement: Statement, _ context: SessionContext) -> [Action] {
-        let isForMaster = state.isBoundToMaster && context.node.role == .slave && !NodeQuery.namesSession(target)
+        let isForMaster = state.isBoundToMaster && context.node.role == .slave && (context.node.isGateway || !NodeQuery.namesSession(target))
         return isForMaster ? forwardToMaster(statement, context) : reply(.answerFromNode(.kill(target)))
     }
 

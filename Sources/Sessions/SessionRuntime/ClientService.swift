@@ -122,6 +122,25 @@ package final class ClientService {
     /// Closes the sessions of a slave that may be frozen or gone, so that their locks are released.
     package func slaveFellSilent(_ id: NodeID) { for session in Array(sessions.values) where session.forwardingSlave == id { session.close() } }
 
+    package func closeSessions(ofGateways instances: Set<String>) {
+        for session in Array(sessions.values) where session.gateway.map({ instances.contains($0.instance) }) == true { session.close() }
+    }
+
+    /// Closes the sessions that have been idle for this long, and have no open transaction.
+    package func closeSessions(idleForMs idleMs: Int) {
+        let nowMs: Int = EventLoop.nowMs()
+        for session in Array(sessions.values) where session.isIdle && !session.isInTransaction && !session.identity.isLoggingIn {
+            if nowMs - session.lastActiveAtMs >= idleMs { session.client?.closeWhenSent() }
+        }
+    }
+
+    package func closeAllSessions() { for session in Array(sessions.values) { session.close() } }
+
+    /// On a gateway: applies the variables with which the master's sessions begin.
+    package func useMastersDefaults(_ variables: [String: String]) {
+        use(ClientDatabase(target: nil, defaults: SessionDefaults(variables: variables), administratorAccount: nil, grantingAccount: nil))
+    }
+
     func activeWork(endingReadersAfterMs idleMs: Int, holdsReplayable: Bool) -> [ActiveWork] {
         Array(sessions.values).compactMap { $0.activeWork(endingReaderAfterMs: idleMs, holdsReplayable: holdsReplayable) }
     }

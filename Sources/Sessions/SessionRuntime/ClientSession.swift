@@ -2,7 +2,6 @@ import AdminAPI
 import AdminService
 package import Authentication
 package import ClusterModel
-import Digests
 package import EventLoop
 import LocalDatabase
 package import MariaDBConnector
@@ -28,6 +27,8 @@ package final class ClientSession: IterationEndWork {
     private(set) var client: (any FrontEnd)?
     /// The slave that forwards this session, if one does.
     private(set) var forwardingSlave: NodeID?
+    /// The gateway that forwards this session, if one does.
+    private(set) var gateway: AdmittedGateway?
     private(set) var lastActiveAtMs = EventLoop.nowMs()
     private(set) var readsBinlog = false
     /// Whether a global variable has changed since the session's pinned connection was opened.
@@ -40,6 +41,7 @@ package final class ClientSession: IterationEndWork {
     private var slaveReplies: ForwardedReplies?
     /// The number of requests that have begun and have no reply yet. It exceeds one only for a batch of reads (see `SharedReads`).
     private var unansweredRequestCount = 0
+    private var gatewayHandshake: ClientHandshake?
     private var isVerifying = false
     private var inputHasEnded = false
     private var isReadingPaused = false
@@ -65,11 +67,8 @@ package final class ClientSession: IterationEndWork {
         let local = statementDriver.localExecutor.connection.lexicalMode
         return inPlace(&scope.state) { $0.lexicalModes(local: local).primary }
     }
-    /// The database's hash of the password that the client logged in with, if it is known.
-    package var verifiedCredential: [UInt8]? {
-        identity.account?.passwordHash.map(Digests.sha1) ?? identity.boundConnection?.login.verifiedCredential
-    }
     var isDriver: Bool { scope.state.isDriverClient }
+    var isInTransaction: Bool { scope.state.inTransaction }
     var isIdle: Bool { unansweredRequestCount == 0 && pipeline.isEmpty }
 
     /// Returns the status flags for a reply. `reported` are those that a database sent with it, if any.
@@ -132,6 +131,7 @@ package final class ClientSession: IterationEndWork {
         statementDriver.close()
         if readsBinlog { environment.sharedState.replicas.unregister(identity.clientNumber) }
         if isVerifying { environment.admin.cancel(for: identity) }
+        gatewayHandshake.take()?.abort()
         identity.disconnected()
         environment.loop.cancel(waitTimeoutTimer.take())
         environment.sharedState.sessions.release(number: scope.number)
@@ -162,6 +162,28 @@ package final class ClientSession: IterationEndWork {
         }
     }
 
+    /// On a gateway: has the master check the login. On success, `done` receives the proof of the gateway's certificate, if there is one.
+    package func logInAtMaster(
+        user: String, _ options: LoginOptions, saltSeed: [UInt8], _ relay: any LoginRelay, done: @escaping (Result<String?, ReplyError>) -> Void
+    ) {
+        let login: GatewayLogin = GatewayLogin(user: user, options, saltSeed: saltSeed, certificateHash: identity.serverCertificateHash, relay)
+        statementDriver.logInAtMaster(login, done: done)
+    }
+
+    private func check(_ login: RelayedLogin) {
+        guard gateway != nil, let slaveReplies else { return answer(ReplyError(.badRequest, "only a gateway may send this request")) }
+        guard environment.settings.authentication == .accounts else {
+            return answer(login.answer?.isEmpty == false ? .unexpectedPassword : nil, or: [])
+        }
+        logOut()
+        let check: GatewayLoginCheck = GatewayLoginCheck(login, slaveReplies)
+        gatewayHandshake = check.handshake
+        logIn(user: login.user, login.options, check.handshake) { [self] error in
+            gatewayHandshake = nil
+            if let error { answer(error) } else { answer(check.acceptance(of: identity)) }
+        }
+    }
+
     /// Answers a slave's `.forwarded` greeting. If the session is accepted, all later replies use the forwarding protocol.
     ///
     /// - Returns: the version, if it was accepted. With `ForwardingVersion.frames`, the channel has another handler from now on.
@@ -171,10 +193,25 @@ package final class ClientSession: IterationEndWork {
             answer(error)
             return nil
         }
+        forwardingSlave = slave
+        return beginForwarding(version, over: channel)
+    }
+
+    /// Answers a gateway's `.gateway-session` greeting. If the session is accepted, the channel has another handler from now on.
+    package func acceptGateway(_ instance: String, version: Int, over channel: Channel) {
+        let admission: AdmittedGateway? = environment.sharedState.admission(of: instance)
+        do throws(ReplyError) {
+            gateway = try ForwardingGreeting.admit(admission, keyID: channel.transport?.gatewayKeyID, version: version, environment.node)
+        } catch {
+            return answer(error)
+        }
+        _ = beginForwarding(.frames, over: channel)
+    }
+
+    private func beginForwarding(_ version: ForwardingVersion, over channel: Channel) -> ForwardingVersion? {
         answer(ForwardingGreeting.acceptanceReply(version, environment.node))
         guard channel.isOpen else { return nil }
         let replies = ForwardedReplies(channel, version)
-        forwardingSlave = slave
         slaveReplies = replies
         scope.replies.clientSink = replies
         scope.replies.checksRows = false
@@ -193,6 +230,7 @@ package final class ClientSession: IterationEndWork {
     package func accept(_ request: ForwardedRequest?) -> ClientRequest? {
         if case .filePart(let part)? = request { received(file: part) }
         if case .interruption? = request { interrupt() }
+        if case .authResponse(let response)? = request { gatewayHandshake?.responseReceived(response, sequence: 0) }
         return ClientRequest(request)
     }
 
@@ -284,6 +322,7 @@ package final class ClientSession: IterationEndWork {
             answer([])
         case .identity(let forwarded):
             guard scope.state.isForwarded else { return answer(ReplyError(.badRequest, "only another node may send this request")) }
+            guard forwarded.id.gatewaySlot == gateway?.slot else { return answer(ReplyError(.badRequest, "this session's ID is not the sender's")) }
             scope.forwardedIdentity = forwarded
             scope.state.portChosen(isMasterPort: forwarded.isBoundToMaster)
             scope.localState.insertIDReported(forwarded.lastInsertID)
@@ -297,7 +336,9 @@ package final class ClientSession: IterationEndWork {
             unansweredRequestCount = 0
         case .closeCursor(let statement): statementDriver.closeCursor(statement)
         case .commitID(let id): statementDriver.storeCommitID(id)
+        case .relayedLogin(let login): check(login)
         case .logIn(let login):
+            guard gateway == nil else { return answer(ReplyError(.badRequest, "only a slave may send this request")) }
             guard !identity.isLoginOverdue else { return disconnect(with: .loginTimedOut) }
             logOut()
             identity.logIn(login, secrets: environment.sharedState.encryption.validSecrets) { [self] in
@@ -405,7 +446,9 @@ package final class ClientSession: IterationEndWork {
     var process: ProcessList.Session? {
         statementDriver.leaveDirectPath()
         let statement = scope.replies.currentStatement
-        guard identity.maySendRequests, let id = scope.clientSessionID, statement != nil || !scope.state.isForwarded else { return nil }
+        guard identity.maySendRequests, let id = scope.clientSessionID, statement != nil || !scope.state.isForwarded || gateway != nil else {
+            return nil
+        }
         return ProcessList.Session(
             id: id, user: (identity.account ?? environment.clientAccount)?.user ?? "",
             host: identity.account?.clientHost ?? identity.remoteAddress ?? "localhost",
@@ -435,7 +478,8 @@ package final class ClientSession: IterationEndWork {
         let wait =
             client?.repliesUnreadSinceMs != nil ? "its client, to read the reply" : isVerifying ? "its verification" : statementDriver.waitDescription
         return SessionRow(
-            sessionID: connectionID, user: identity.account?.user, clientAddress: forwardingSlave.map { "\(address) through node \($0)" } ?? address,
+            sessionID: (gateway == nil ? nil : scope.forwardedID?.rawValue) ?? connectionID, user: identity.account?.user,
+            clientAddress: forwardingSlave.map { "\(address) through node \($0)" } ?? gateway.map { "\(address), gateway \($0.name)" } ?? address,
             database: database.map { String(decoding: $0, as: UTF8.self) }, connectedForMs: nowMs - connectedAtMs, state: state,
             timeInStateMs: statement.map { $0.elapsedMicroseconds / 1000 } ?? nowMs - lastActiveAtMs,
             databaseConnectionID: statementDriver.localExecutor.connection.currentConnection?.connectionID, waitingFor: wait, statement: statement)

@@ -25,9 +25,12 @@ struct SessionCommands {
     func perform(_ command: Command) {
         guard identity.maySendRequests || command.isAllowedBeforeLogin else { return session.answer(.authRequired) }
         if command.needsDataNode, let refusal = environment.node.dataRefusal { return session.answer(refusal) }
+        guard !environment.conditions.isGateway || command.isAllowedOnGateway else {
+            return session.answer(ReplyError(.adminRefused, "a gateway does not run this command; send it to a node"))
+        }
         switch command {
         case .admin(let command): environment.admin.perform(command, for: identity, done: answer)
-        case .forwarded, .link, .peer, .format: session.client?.perform(command)
+        case .forwarded, .gatewaySession, .gatewayLink, .link, .peer, .format: session.client?.perform(command)
         case .ping: session.answer(.pong(node: environment.node.id, role: environment.node.reportedRole.rawValue))
         case .role:
             let node = environment.node
@@ -129,8 +132,15 @@ struct SessionCommands {
 extension Command {
     fileprivate var isAllowedBeforeLogin: Bool {
         switch self {
-        case .ping, .help, .quit, .auth, .forwarded, .link, .peer, .admin(.redeemToken): true
+        case .ping, .help, .quit, .auth, .forwarded, .gatewaySession, .gatewayLink, .link, .peer, .admin(.redeemToken): true
         case .admin, .role, .format, .wait, .reset, .consistency, .maxStaleness, .kill, .whoami, .id, .outcome: false
+        }
+    }
+
+    fileprivate var isAllowedOnGateway: Bool {
+        switch self {
+        case .ping, .quit, .reset, .consistency, .id, .outcome, .admin(.status): true
+        default: false
         }
     }
 
@@ -138,7 +148,9 @@ extension Command {
     fileprivate var needsDataNode: Bool {
         switch self {
         case .wait, .id, .outcome, .kill: true
-        case .admin, .ping, .role, .format, .reset, .auth, .consistency, .maxStaleness, .whoami, .help, .quit, .link, .peer, .forwarded: false
+        case .admin, .ping, .role, .format, .reset, .auth, .consistency, .maxStaleness, .whoami, .help, .quit, .link, .peer, .forwarded, .gatewayLink,
+            .gatewaySession:
+            false
         }
     }
 }

@@ -23,7 +23,7 @@ struct SessionKiller {
         // KILL QUERY ID names a statement instead of a connection.
         if let number = tokens.last.flatMap({ UInt($0) }), !tokens.contains("id") {
             let isQuery = tokens.contains("query")
-            if scope.state.isDriverClient, !isQuery, number == own || number == UInt(scope.id.rawValue) {
+            if scope.state.isDriverClient, !isQuery, number == own || number == UInt((scope.clientSessionID ?? scope.id).rawValue) {
                 // ER_CONNECTION_KILLED, after which the front end closes.
                 return done(ReplyError(number: 1927, state: "70100", message: Array("Connection was killed".utf8)))
             }
@@ -59,9 +59,10 @@ struct SessionKiller {
                 done(nil)
             case .unknown: done(ReplyError(number: 1094, state: "HY000", message: Array("Unknown thread id: \(kill.targetConnectionID)".utf8)))
             case .unanswered:
+                let holder: String = kill.targetGatewaySlot == nil ? "node \(kill.targetNodeID)" : "the gateway"
                 done(
                     ReplyError(
-                        .notReady, "node \(kill.targetNodeID), which has session \(kill.targetConnectionID), does not answer: the session may go on"))
+                        .notReady, "\(holder), which has session \(kill.targetConnectionID), does not answer: the session may go on"))
             case .foreign:
                 Privilege.killOtherSessions.check(identity) { refusal in
                     if refusal?.code == .database(1227), !isAudited {

@@ -19,6 +19,8 @@ final class SessionScope {
     /// On the master: the ID that a forwarded session has on its slave. A slave of release 0.1.0 does not send it.
     var forwardedID: SessionID? { forwardedIdentity?.id }
     var forwardedIdentity: ForwardedIdentity?
+    /// Nil except on a gateway.
+    var gatewayLogin: GatewayLogin?
     /// Whether the current request belongs to a replay, or finds out whether one is needed.
     var isReplaying = false {
         didSet {
@@ -33,10 +35,13 @@ final class SessionScope {
         self.identity = identity
         self.replies = replies
         machine = SessionMachine(roleChanges: environment.node.roleChangeCount)
-        number = environment.sharedState.sessions.takeNumber()
+        number = environment.sharedState.sessions.takeNumber(
+            below: environment.conditions.isGateway ? SessionID.gatewayNumberCount : SessionID.numberCount)
     }
 
-    var id: SessionID { SessionID(node: environment.node.id, number: number) }
+    var id: SessionID {
+        environment.node.gateway?.slot.map { SessionID(gatewaySlot: $0, number: number) } ?? SessionID(node: environment.node.id, number: number)
+    }
 
     /// The ID that the client knows.
     var clientSessionID: SessionID? { state.isForwarded ? forwardedID : id }

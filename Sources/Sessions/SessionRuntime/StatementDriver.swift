@@ -257,6 +257,11 @@ final class StatementDriver {
         let lookup = OutcomeLookup(environment)
         scope.isReplaying = true
         guard environment.role == .slave else { return lookup.findOnMaster(id) { done(try? $0.get()) } }
+        if environment.conditions.isGateway {
+            return ensureForwardingExecutor().sendStatelessRequest(.outcome(id, isForClient: false)) {
+                if case .succeeded(_, let fields) = $0 { done(TransactionOutcome(fields)) } else { done(nil) }
+            }
+        }
         // A commit counts only once it is applied here, so that the session's next read sees it.
         lookup.findLocally(id) { [self] result in
             guard pipeline != nil else { return }
@@ -290,6 +295,10 @@ final class StatementDriver {
     }
 
     // MARK: Other requests
+
+    func logInAtMaster(_ login: GatewayLogin, done: @escaping MasterLogin.Completion) {
+        MasterLogin(scope: scope, executor: ensureForwardingExecutor(), login: login).run(done: done)
+    }
 
     func closeCursor(_ statement: UInt32) {
         if let pinned = localExecutor.connection.pinnedConnection, pinned.hasCursor(statement) {

@@ -14,6 +14,7 @@ import TextProtocol
     /// The handler takes ownership of the connection. `rest` has the bytes that followed the first line.
     func acceptReplicationLink(_ connection: Connection, version: Int, rest: [UInt8])
     func acceptPeerConnection(_ connection: Connection, version: Int, rest: [UInt8])
+    func acceptGatewayLink(_ connection: Connection, version: Int, rest: [UInt8])
 }
 
 /// Accepts connections of the text protocol. A client needs a free connection slot; another node is accepted without one.
@@ -86,6 +87,9 @@ extension ReplyError {
         .badRequest,
         "this node takes other nodes by TLS alone: give the connecting node the secret (cluster.secretFile); if it is too old for TLS, upgrade it, and meanwhile set tls.nodes to \"prefer\" here"
     )
+    static let gatewayKeyRequired: ReplyError = ReplyError(
+        .auth, "the gateway has no key that this cluster's secret yields; give it one with ddbnode join --gateway")
+    static let gatewayOnlyForwards: ReplyError = ReplyError(.adminRefused, "a gateway's key permits only forwarding")
     static let tlsRequiredForClients = ReplyError(
         .authRequired, "this node takes clients by TLS alone (tls.clients is \"require\"): use ddbnode console --tls, or openssl s_client")
 
@@ -94,7 +98,7 @@ extension ReplyError {
 /// A connection that arrived while no client slot was free. It is kept only if its first line shows that it comes from another node.
 private final class UnidentifiedConnection: ChannelHandler {
     private static let lineBytesMax = 64
-    private static let nodeCommandPrefixes = [".link ", ".peer "].map { Array($0.utf8) }
+    private static let nodeCommandPrefixes = [".link ", ".peer ", ".gateway-link "].map { Array($0.utf8) }
 
     private let acceptor: TextAcceptor
     private let channel: Channel

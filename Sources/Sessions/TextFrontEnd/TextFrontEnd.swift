@@ -57,6 +57,7 @@ final class TextFrontEnd: ChannelHandler, FrontEnd {
         switch request {
         case .command(.link(let version)): handOverNodeConnection { $0.acceptReplicationLink($1, version: version, rest: $2) }
         case .command(.peer(let version)): handOverNodeConnection { $0.acceptPeerConnection($1, version: version, rest: $2) }
+        case .command(.gatewayLink(let version)): handOverNodeConnection { $0.acceptGatewayLink($1, version: version, rest: $2) }
         case .sql(let bytes)? where isForwarded:
             return session.accept(ForwardedRequest(releasedBody: bytes)) ?? nextRequest(bytesMax: bytesMax)
         case let request?: return ClientRequest(request)
@@ -67,6 +68,13 @@ final class TextFrontEnd: ChannelHandler, FrontEnd {
 
     /// Returns a fatal error if the connection violates the TLS policy. On a client's first request, it also calls `authorizeByTransport`.
     private func enforceTLSPolicy(of request: Request) -> ClientRequest? {
+        if request.isFromGateway {
+            // A greeting on a client's connection would carry that client's login or privileges into the gateway's session.
+            defer { hasReceivedRequest = true }
+            return !hasReceivedRequest && acceptor.service.environment.sharedState.encryption.allowsGateway(channel)
+                ? nil : .fatal(.gatewayKeyRequired)
+        }
+        if channel.transport?.gatewayKeyID != nil { return .fatal(.gatewayOnlyForwards) }
         if case .command(.forwarded) = request, !acceptor.service.environment.sharedState.encryption.allowsNodeConnection(channel) {
             return .fatal(.tlsRequiredForNodes)
         }
@@ -108,6 +116,7 @@ final class TextFrontEnd: ChannelHandler, FrontEnd {
             session.answer(.format(format))
         case .forwarded(let slave, let version):
             isForwarded = session.acceptForwarding(from: slave, version: version, over: channel) == .text || isForwarded
+        case .gatewaySession(let instance, let version): session.acceptGateway(instance, version: version, over: channel)
         default: session.answer(ReplyError(.badRequest, "this command is not available here"))
         }
     }
@@ -125,6 +134,13 @@ final class TextFrontEnd: ChannelHandler, FrontEnd {
 }
 
 extension Request {
+    fileprivate var isFromGateway: Bool {
+        switch self {
+        case .command(.gatewayLink), .command(.gatewaySession): true
+        case .command, .sql, .malformed, .fatal: false
+        }
+    }
+
     /// False for the requests of other nodes, which have their own admission rules.
     fileprivate var isFromClient: Bool {
         switch self {

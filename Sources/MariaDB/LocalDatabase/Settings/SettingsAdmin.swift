@@ -1,3 +1,4 @@
+import ClusterModel
 package import EventLoop
 package import MariaDBConnector
 package import StatementGate
@@ -68,6 +69,18 @@ package import StatementGate
         guard !assignments.isEmpty else { return done(.success(())) }
         if assignments.contains(where: { $0.name == StoredSettings.schedulerVariable }) { isSchedulerOn = nil }
         readRows(GlobalVariables.selectSQL, else: done) { [self] in write(applied.storingSQL(assignments, current: GlobalVariables(rows: $0)), done) }
+    }
+
+    // MARK: Gateway keys
+
+    package func readRevokedKeys(_ done: @escaping LocalDatabase.ResultHandler<Set<String>>) {
+        readRows("SELECT id FROM ddbnode.revoked_keys", else: done) { done(.success(Set($0.compactMap { $0.first ?? nil }))) }
+    }
+
+    /// On the master: stores the ID of a key or of its token.
+    package func revokeKey(_ id: String, _ done: @escaping LocalDatabase.ResultHandler<Void>) {
+        let create: String = "CREATE TABLE IF NOT EXISTS ddbnode.revoked_keys (id VARCHAR(64) CHARACTER SET ascii NOT NULL PRIMARY KEY) ENGINE=InnoDB"
+        write([create, "INSERT IGNORE INTO ddbnode.revoked_keys VALUES (\(Quoting.stringLiteral(id)))"], done)
     }
 
     // MARK: Events

@@ -35,7 +35,7 @@ package enum NativePassword {
     package static let plugin = "mysql_native_password"
 
     /// Computes the response to a salt. `once` is the SHA-1 of the password.
-    static func challengeResponse(_ once: [UInt8], salt: [UInt8]) -> [UInt8] {
+    package static func challengeResponse(_ once: [UInt8], salt: [UInt8]) -> [UInt8] {
         once.isEmpty ? [] : zip(once, Digests.sha1(salt + Digests.sha1(once))).map { $0 ^ $1 }
     }
 

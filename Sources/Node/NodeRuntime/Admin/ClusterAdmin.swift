@@ -23,14 +23,16 @@ import Telemetry
     private let database: DatabaseSupervisor
     private let changes: MasterChanges
     private let reporter: NodeReporter
+    private let gateways: GatewayService
     /// The running verifications, by client number.
     private var verifications: [UInt64: VerifyRun] = [:]
 
-    init(_ node: any NodeServices, _ database: DatabaseSupervisor, _ changes: MasterChanges, _ reporter: NodeReporter) {
+    init(_ node: any NodeServices, _ database: DatabaseSupervisor, _ changes: MasterChanges, _ reporter: NodeReporter, _ gateways: GatewayService) {
         self.node = node
         self.database = database
         self.changes = changes
         self.reporter = reporter
+        self.gateways = gateways
     }
 
     private var context: NodeContext { node.context }
@@ -55,7 +57,10 @@ import Telemetry
                 node.monitor.clusterSummaryFetcher.get { done(.success(.table(AdminTable(["node", "name", "value"], $0.overview.rows)))) }
             case .history: node.monitor.eventsFetcher.get { done(.success(.table(AdminTable(Incident.columnNames, Monitor.historyRows($0))))) }
             case .inspect: inspector.get { done(.success(.table($0.table))) }
-            case .createToken(let seconds): done(.success(try tokens.create(lifetimeSeconds: seconds)))
+            case .createToken(let seconds): done(.success(try tokens.create(lifetimeSeconds: seconds, isForGateways: false)))
+            case .createGatewayToken(let seconds): done(.success(try tokens.create(lifetimeSeconds: seconds, isForGateways: true)))
+            case .revokeGatewayKey(let id):
+                try gateways.revokeKey(id) { done($0.map { .failure($0) } ?? .success(.presented(.fields([.text("revoked", id)])))) }
             case .listTokens: done(.success(try tokens.list()))
             case .revokeToken(let id): done(.success(try tokens.revoke(id)))
             case .redeemToken(let request):

@@ -2,6 +2,7 @@ import AdminAPI
 import ClusterModel
 import Consensus
 import DataDirectory
+import Digests
 import EventLoop
 import JoinTokens
 import NodeConfig
@@ -9,6 +10,7 @@ import NodeCore
 import NodeLogging
 import Replication
 import SystemIO
+import TLS
 
 /// Implements `.token` and `.join`.
 @LoopActor struct TokenIssuer {
@@ -31,16 +33,19 @@ import SystemIO
         }
     }
 
-    func create(lifetimeSeconds: Int) throws(ReplyError) -> AdminResult {
+    func create(lifetimeSeconds: Int, isForGateways: Bool) throws(ReplyError) -> AdminResult {
         guard JoinToken.lifetimeRange.contains(lifetimeSeconds) else { throw ReplyError(.badRequest, "a token is valid for 1 second to 30 days") }
         guard context.hasClusterSecret, let address = NodeAddress(context.advertisedAddress) else {
-            throw ReplyError(.badRequest, "this cluster has no secret, so a node needs no token: start it with --role slave --master <address>")
+            let role: String = isForGateways ? "gateway" : "slave"
+            throw ReplyError(
+                .badRequest,
+                "this cluster has no secret, so a \(isForGateways ? role : "node") needs no token: start it with --role \(role) --master <address>")
         }
         guard !context.isWitness, !context.directory.state.isRemoved, settings.tls.clientEncryption != .off else {
             throw ReplyError(.badRequest, "only a member that stores data and offers TLS (tls.clients) issues tokens; ask another node")
         }
         let token = try withTokens { tokens in
-            let token = try JoinToken(clusterName: settings.cluster.name, issuer: address)
+            let token = try JoinToken(clusterName: settings.cluster.name, issuer: address, isForGateways: isForGateways)
             try tokens.add(token, expiry: now + lifetimeSeconds, now: now)
             return token
         }
@@ -57,6 +62,12 @@ import SystemIO
         return .presented(.fields([.text("revoked", id)]))
     }
 
+    private func issueGatewayKey(tokenID: String, secret: [UInt8]) throws(ReplyError) -> [UInt8] {
+        guard let suffix = try? Digests.randomHex(4) else { throw ReplyError(.notReady, "the system's random source is not readable") }
+        context.log.logAndAudit("a gateway has received a key", ["key": tokenID + suffix])
+        return Array(GatewayKey(id: tokenID + suffix, secret: secret).text.utf8)
+    }
+
     /// - Parameter master: nil while the cluster cannot admit a node.
     func redeem(_ request: TokenProof, master: NodeAddress?, databaseVersion: String) throws(ReplyError) -> AdminResult {
         let advice = "run ddbnode token create on a node of the cluster"
@@ -71,12 +82,13 @@ import SystemIO
         }
         guard let master, databaseVersion != "-" else { throw ReplyError(.notReady, "the cluster is starting, or has no master now") }
         var grant = JoinGrant(
-            issuerProof: proof, secret: secret.bytes, master: master,
+            issuerProof: proof, secret: entry.isForGateways ? try issueGatewayKey(tokenID: entry.id, secret: secret.bytes) : secret.bytes,
+            master: master,
             memberAddresses: context.membership.configuration.members.map(\.address.description), unixTimeMs: Int(WallClock.unixTimeMs()),
             protocols: Int(ProtocolVersion.oldestSupported.number)...Int(ProtocolVersion.newestSupported.number), databaseVersion: databaseVersion,
-            settings: settings.sharedSettingsJSON,
-            databaseOptions: Dictionary(settings.database.options.map { ($0.name, $0.value) }) { first, _ in first })
-        for (key, path, _) in BackupSettings.fileKeys {
+            settings: entry.isForGateways ? [:] : settings.sharedSettingsJSON,
+            databaseOptions: entry.isForGateways ? [:] : Dictionary(settings.database.options.map { ($0.name, $0.value) }) { first, _ in first })
+        for (key, path, _) in BackupSettings.fileKeys where !entry.isForGateways {
             grant.files[key] = settings.backup[keyPath: path].flatMap { try? FileIO.readAll($0, bytesMax: Self.fileBytesMax) }
         }
         return .table(grant.table)

@@ -112,6 +112,29 @@ import StatementGate
         ReplyError(.noQuorum, "this took effect on this node, but may not have reached the others (\(reason)); send it again")
     }
 
+    // MARK: Gateway keys
+
+    /// Calls `done` with nil if they cannot be read.
+    func readRevokedKeys(_ done: @escaping @LoopActor (Set<String>?) -> Void) {
+        enqueue(else: { done(nil) }) { admin, finish in
+            admin.readRevokedKeys { result in
+                finish()
+                done(try? result.get())
+            }
+        }
+    }
+
+    func revokeKey(_ id: String, _ done: @escaping @LoopActor (ReplyError?) -> Void) {
+        var pending: (@LoopActor (ReplyError?) -> Void)? = done
+        context.loop.after(milliseconds: context.settings.replication.ackTimeoutMs) { pending.take()?(Self.notStored("too few nodes have answered")) }
+        enqueue(else: { pending.take()?(Self.notStored("the database is down")) }) { admin, finish in
+            admin.revokeKey(id) { result in
+                finish()
+                pending.take()?(result.failure.map { Self.notStored($0.messageText) })
+            }
+        }
+    }
+
     // MARK: Checking
 
     private func scheduleCheck() {

@@ -60,7 +60,7 @@ import SessionRuntime
     var isServing: Bool { blockingError == nil }
     var notReady: ReplyError? { blockingError.map { node.roles.current.activeRole?.notReady ?? $0 } }
     var healthProblems: [String?] {
-        [ownTablesProblem, tableCheck.healthProblem, clusterSettings.healthProblem, node.clients.defaultsProblem]
+        [ownTablesProblem, tableCheck.healthProblem, clusterSettings.healthProblem, node.clientAccess.defaultsProblem]
             + (node.roles.isMaster ? [crashProblem, database.sequenceProblem] : [])
     }
 
@@ -102,7 +102,7 @@ import SessionRuntime
             // Without another copy, a restart is the operator's way to end a report. If that cannot be stored, the report stays.
             if context.membership.configuration.members.count == 1 { try? context.replicationLog.crashRecovery.databaseReconciled() }
             context.replicationLog.crashRecovery.databaseStarted()
-            node.clients.databaseStarted()
+            node.clientAccess.databaseStarted()
             connect(to: database.administratorTarget)
             checkServer()
         case .down(let reason):
@@ -129,12 +129,12 @@ import SessionRuntime
         clusterSettings.setTarget(target)
         database.probe.setTarget(target)
         tableCheck.setTarget(target, afterCrash: database.server?.startedAfterCrash ?? false)
-        node.clients.setAdministratorTarget(by: target)
+        node.clientAccess.setAdministratorTarget(by: target)
     }
 
     private func blockClients(_ error: ReplyError) {
         blockingError = error
-        node.clients.closeDatabase()
+        node.clientAccess.closeDatabase()
     }
 
     /// Stops using the database. Clients' statements get this error.
@@ -193,7 +193,7 @@ import SessionRuntime
             nextStep { [self] error in
                 if let error { return retryPreparation("the cluster settings can't be read: \(error)") }
                 node.importKeeper.readPhase()
-                node.clients.loadDefaults(nextStep { [self] error in if let error { retryPreparation("\(error)") } else { createOwnTables() } })
+                node.clientAccess.loadDefaults(nextStep { [self] error in if let error { retryPreparation("\(error)") } else { createOwnTables() } })
             })
     }
 
@@ -267,7 +267,7 @@ import SessionRuntime
 
     func openForClients() {
         let tookMs = isServing ? 0 : EventLoop.nowMs() - blockedSinceMs
-        node.clients.openDatabase()
+        node.clientAccess.openDatabase()
         if hasServedClients { context.log.logAndAudit("serving again", ["position": "\(context.appliedPosition.value)", "after_ms": "\(tookMs)"]) }
         unblockClients()
         if role == .master { memoryTables.scheduleRewrite() }
@@ -283,7 +283,7 @@ import SessionRuntime
     }
 
     /// Makes new pooled connections use the current settings. Connections that are pinned to a session stay as they are.
-    func renewClientConnections() { if isServing { node.clients.openDatabase() } }
+    func renewClientConnections() { if isServing { node.clientAccess.openDatabase() } }
 }
 
 extension DatabaseSupervisor: ClusterSettingsDelegate {
@@ -297,7 +297,7 @@ extension DatabaseSupervisor: ClusterSettingsDelegate {
     ///
     /// No application writes while an import runs, so the source's `sql_mode` need not wait for a restart.
     func reloadDefaults(_ done: @escaping @LoopActor () -> Void) {
-        node.clients.reloadDefaults(allowsNewParsing: node.importKeeper.phase.refusesWrites) { [self] _ in
+        node.clientAccess.reloadDefaults(allowsNewParsing: node.importKeeper.phase.refusesWrites) { [self] _ in
             renewClientConnections()
             done()
         }
@@ -306,7 +306,7 @@ extension DatabaseSupervisor: ClusterSettingsDelegate {
     /// A slave can receive an import's settings before it has read the phase.
     func importPhaseChanged() {
         guard settingsDuty != .none else { return }
-        node.clients.reloadDefaults(allowsNewParsing: true) { [self] hasChanged in if hasChanged { renewClientConnections() } }
+        node.clientAccess.reloadDefaults(allowsNewParsing: true) { [self] hasChanged in if hasChanged { renewClientConnections() } }
     }
 
     func settingsChanged() { reloadDefaults { [self] in node.clients.broadcast { $0.globalsChanged() } } }

@@ -99,7 +99,7 @@ import TableChecksums
                     node.elections.handleRequest(request, from: id, uuid: peer.uuid)
                 }
             sendReply(replies.isEmpty ? .requestFailed([]) : .response(replies.map(\.fields)))
-        case .kill(let kill): node.clients.perform(kill) { [weak self] in self?.sendReply(.response($0.rows)) }
+        case .kill(let kill): service.performLocally(kill) { [weak self] in self?.sendReply(.response($0.rows)) }
         case .processes:
             guard node.context.membership.configuration.members.contains(where: { $0.uuid == peer.uuid }) else { return sendReply(unknown) }
             node.clients.listProcesses(includingDatabaseThreads: false) { [weak self] in self?.sendReply(.response($0)) }

@@ -20,12 +20,14 @@ import TextFrontEnd
     private unowned let node: any NodeServices
     let members: MembershipKeeper
     let admin: ClusterAdmin
+    let gateways: GatewayService
     private var servers: [ObjectIdentifier: PeerServer] = [:]
 
-    init(_ node: any NodeServices, _ members: MembershipKeeper, _ admin: ClusterAdmin) {
+    init(_ node: any NodeServices, _ members: MembershipKeeper, _ admin: ClusterAdmin, _ gateways: GatewayService) {
         self.node = node
         self.members = members
         self.admin = admin
+        self.gateways = gateways
         unauthenticated = PreAuthConnectionLimiter(node.context.loop, milliseconds: PreAuthConnectionLimiter.authTimeoutMs)
     }
 
@@ -57,6 +59,10 @@ import TextFrontEnd
         }
     }
 
+    func acceptGatewayLink(_ connection: Connection, version: Int, rest: [UInt8]) {
+        if let channel = makeChannel(connection) { gateways.accept(channel, version: version, rest: rest) }
+    }
+
     /// Returns nil, and closes the connection, if the event loop cannot register it.
     private func makeChannel(_ connection: Connection) -> Channel? {
         let channel = Channel(context.loop, connection)
@@ -69,13 +75,18 @@ import TextFrontEnd
         servers[ObjectIdentifier(server)] = nil
     }
 
+    func performLocally(_ kill: SessionKill, done: @escaping @LoopActor @Sendable (SessionKill.Outcome) -> Void) {
+        if kill.targetGatewaySlot == nil { node.clients.perform(kill, done: done) } else { gateways.perform(kill, done: done) }
+    }
+
     func closeAll() { for server in servers.values { server.close() } }
 
-    /// Kills a session on the node that its client is connected to.
+    /// Kills a session on the node that its client is connected to. The master reaches the sessions of gateways.
     func perform(_ kill: SessionKill, done: @escaping @LoopActor @Sendable (SessionKill.Outcome) -> Void) {
-        guard let target = NodeID(rawValue: kill.targetNodeID), target != context.id, let member = context.membership.configuration.member(target)
+        guard let target = kill.targetGatewaySlot == nil ? NodeID(rawValue: kill.targetNodeID) : node.elections.leader, target != context.id,
+            let member = context.membership.configuration.member(target)
         else {
-            return node.clients.perform(kill, done: done)
+            return performLocally(kill, done: done)
         }
         PeerClient(context, target, node.elections.address(of: member).description).sendRequestAndClose(.kill(kill), milliseconds: Self.killTimeoutMs)
         {

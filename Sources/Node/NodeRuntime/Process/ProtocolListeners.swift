@@ -3,7 +3,6 @@ import CSystem
 import ClusterModel
 import EventLoop
 import Glibc
-import HTTPFrontEnd
 import Monitoring
 import MySQLFrontEnd
 import NodeConfig
@@ -24,7 +23,16 @@ import SystemIO
         fileprivate var portOffset: UInt16 { self == .mysql ? MySQLSettings.portOffset : HTTPSettings.portOffset }
     }
 
-    private let node: Node
+    /// Returns false while drivers are admitted only through the Unix socket.
+    var admitsNetworkClients: @LoopActor () -> Bool = { true }
+    /// Listens on the HTTP loop.
+    var serveHTTP: (@Sendable (ClientService, Listener.BoundSocket) throws(SystemError) -> Void)?
+    /// Receives the message for `health` if `serveHTTP` fails.
+    var onHTTPFailure: @LoopActor @Sendable (String) -> Void = { _ in }
+
+    private let loop: EventLoop
+    private let log: NodeLog
+    private let clients: ClientLoops
     private let clientProtocol: ClientProtocol
     private var listeners: [Listener] = []
     private(set) var addresses: [NodeAddress] = []
@@ -35,8 +43,10 @@ import SystemIO
         EndpointVariables(socket: socketPath, host: addresses.first?.host ?? "", port: addresses.first?.port ?? 0)
     }
 
-    init(_ node: Node, _ front: ClientProtocol) {
-        self.node = node
+    init(_ front: ClientProtocol, _ loop: EventLoop, _ log: NodeLog, _ clients: ClientLoops) {
+        self.loop = loop
+        self.log = log
+        self.clients = clients
         self.clientProtocol = front
     }
 
@@ -60,7 +70,7 @@ import SystemIO
             return "cannot listen on mysql.socket \(socket ?? ""): \(error.reason)"
         }
         let words = addresses.map(\.description) + (socket.map { [$0] } ?? [])
-        if !words.isEmpty { node.context.log.notice("listening for \(clientProtocol.rawValue) clients", ["address": words.joined(separator: ", ")]) }
+        if !words.isEmpty { log.notice("listening for \(clientProtocol.rawValue) clients", ["address": words.joined(separator: ", ")]) }
         return nil
     }
 
@@ -69,13 +79,13 @@ import SystemIO
         let (own, isTooLarge) = port.addingReportingOverflow(clientProtocol.portOffset)
         let advice = "set \(clientProtocol.listenSettingKey) to another address, or to \"off\""
         guard !isTooLarge else {
-            node.context.log.warning(
+            log.warning(
                 "there is no port for \(clientProtocol.rawValue) clients \(clientProtocol.portOffset) above this node's; \(advice)")
             return nil
         }
         let address = NodeAddress(host: "127.0.0.1", port: own)
         do throws(SystemError) { return try listen(address) } catch {
-            node.context.log.warning(
+            log.warning(
                 "\(clientProtocol.rawValue) clients are not served; \(advice)", ["address": "\(address)", "error": error.reason])
             return nil
         }
@@ -85,12 +95,12 @@ import SystemIO
         let bound = try Listener.BoundSocket(host: address.host, port: address.port)
         switch clientProtocol {
         case .mysql, .masterPort:
-            listeners.append(try Listener(node.context.loop, bound, accepted: acceptNetworkClient, exhausted: reportDescriptorShortage))
+            listeners.append(try Listener(loop, bound, accepted: acceptNetworkClient, exhausted: reportDescriptorShortage))
         case .http:
-            node.clients.postToHTTPLoop { [node, observer = node.monitor, feed = node.liveFeed] in
-                do throws(SystemError) { try HTTPAcceptor($0, observer, feed).listen(bound) } catch {
+            clients.postToHTTPLoop { [serveHTTP, onHTTPFailure] in
+                do throws(SystemError) { try serveHTTP?($0, bound) } catch {
                     $0.environment.log.error("HTTP clients are not served; restart the node", ["address": "\(address)", "error": error.reason])
-                    LoopActor.post { node.reporter.httpProblem = "HTTP clients are not served at \(address) (\(error.reason)): restart the node." }
+                    LoopActor.post { onHTTPFailure("HTTP clients are not served at \(address) (\(error.reason)): restart the node.") }
                 }
             }
         }
@@ -110,7 +120,7 @@ import SystemIO
                 throw SystemError("bind", EADDRINUSE)
             }
         }
-        let listener = try Listener(node.context.loop, folder: place, name: name, accepted: acceptMySQLClient, exhausted: reportDescriptorShortage)
+        let listener = try Listener(loop, folder: place, name: name, accepted: acceptMySQLClient, exhausted: reportDescriptorShortage)
         listeners.append(listener)
         guard chmod(path, 0o777) == 0 else { throw SystemError("chmod") }
         guard let resolved = realpath(path, nil) else { throw SystemError("realpath") }
@@ -120,18 +130,18 @@ import SystemIO
 
     /// An application that retries its connection must not find a schema that is half created.
     private func acceptNetworkClient(_ descriptor: Int32) {
-        if node.reporter.isFirstStartPending { Glibc.close(descriptor) } else { acceptMySQLClient(descriptor) }
+        if admitsNetworkClients() { acceptMySQLClient(descriptor) } else { Glibc.close(descriptor) }
     }
 
     private func acceptMySQLClient(_ descriptor: Int32) {
-        guard node.clients.sharedState.slots.beginHandoff(descriptor) else { return _ = Glibc.close(descriptor) }
-        node.clients.postToNextClientLoop { [isMasterPort = clientProtocol == .masterPort] in
+        guard clients.sharedState.slots.beginHandoff(descriptor) else { return _ = Glibc.close(descriptor) }
+        clients.postToNextClientLoop { [isMasterPort = clientProtocol == .masterPort] in
             $0.environment.sharedState.slots.endHandoff()
             MySQLAcceptor($0).accepted(descriptor, onMasterPort: isMasterPort)
         }
     }
 
-    private func reportDescriptorShortage(_ error: SystemError) { node.clients.reportShortage(of: .descriptors) }
+    private func reportDescriptorShortage(_ error: SystemError) { clients.reportShortage(of: .descriptors) }
 
     /// Closes the listeners, except those for HTTP, which stay open until the process exits.
     func close() {

@@ -6,6 +6,7 @@ import DataDirectory
 import Dispatch
 import EventLoop
 import Glibc
+import HTTPFrontEnd
 import LocalDatabase
 import Logging
 package import NodeConfig
@@ -37,13 +38,19 @@ package func runNode(
     for warning in settings.warnings + settings.database.unsupportedOptionWarnings { log.warning(warning) }
     // A core dump would contain the cluster secret and clients' credentials.
     var noCore = rlimit(rlim_cur: 0, rlim_max: 0)
-    if settings.authentication == .accounts || settings.cluster.secret != nil { setrlimit(__rlimit_resource_t(RLIMIT_CORE.rawValue), &noCore) }
+    if settings.authentication == .accounts || settings.cluster.secret != nil || settings.role == .gateway {
+        setrlimit(__rlimit_resource_t(RLIMIT_CORE.rawValue), &noCore)
+    }
     let descriptors = ddb_raise_descriptor_limit()
-    if descriptors >= 0, descriptors < Int64(settings.limits.connectionsMax + settings.pool.connectionsMax + 64) {
+    let upstreamMax: Int = settings.role == .gateway ? settings.limits.connectionsMax : settings.pool.connectionsMax
+    if descriptors >= 0, descriptors < Int64(settings.limits.connectionsMax + upstreamMax + 64) {
         log.warning("the open-files limit is too low for limits.connectionsMax; raise it", ["limit": "\(descriptors)"])
     }
     LoopActor.queue.async {
-        LoopActor.assumeIsolated { RunningProcess.begin(settings, log, reload, firstStart, interrupted, ready) }
+        LoopActor.assumeIsolated {
+            if settings.role == .gateway { return GatewayProcess.begin(settings, log, reload) }
+            RunningProcess.begin(settings, log, reload, firstStart, interrupted, ready)
+        }
     }
     dispatchMain()
 }
@@ -129,9 +136,14 @@ package func runNode(
                 explanation: "the slow log or the audit log can't be written in \(directory.path): \(error.reason)", code: ExitCode.failed)
         }
         door.node = node
-        mysql = ProtocolListeners(node, .mysql)
-        masterPort = ProtocolListeners(node, .masterPort)
-        http = ProtocolListeners(node, .http)
+        mysql = ProtocolListeners(.mysql, loop, log, node.clients)
+        masterPort = ProtocolListeners(.masterPort, loop, log, node.clients)
+        http = ProtocolListeners(.http, loop, log, node.clients)
+        for listeners in [mysql, masterPort] { listeners.admitsNetworkClients = { [node] in !node.reporter.isFirstStartPending } }
+        http.serveHTTP = { [monitor = node.monitor, feed = node.liveFeed] (service, bound) throws(SystemError) in
+            try HTTPAcceptor(service, monitor, feed).listen(bound)
+        }
+        http.onHTTPFailure = { [node] in node.reporter.httpProblem = $0 }
         do throws(SystemError) {
             operatorListener = try Listener(loop, folder: directory.path, name: NodeEndpoint.socketName) { [node] descriptor in
                 node.clients.postToOperatorLoop { [peers = node.peers] in TextAcceptor($0, peers).acceptOperator(descriptor) }
@@ -354,7 +366,7 @@ package func runNode(
 }
 
 extension LogLevel {
-    fileprivate var loggerLevel: Logger.Level {
+    var loggerLevel: Logger.Level {
         switch self {
         case .trace: .trace
         case .debug: .debug

@@ -9,7 +9,7 @@ import StatementGate
 package enum ForwardedReply {
     enum Kind: UInt8 {
         case column = 1, lastColumn, row, rowPiece, ended, failed, done, sessionState, prepared, wantsFile, progress, announcedResult
-        case carriedVariables, rows
+        case carriedVariables, rows, authChallenge
     }
 
     /// A part must be able to hold the largest row that is forwarded in one piece, and its header.
@@ -23,6 +23,8 @@ package enum ForwardedReply {
     indirect case prepared(PreparedStatement)
     case wantsFile([UInt8])
     case progress([UInt8])
+    /// The database's challenge to the client of a gateway.
+    case authChallenge([UInt8])
     case ended(ResultEnd)
     /// The result that an autocommit write with `RunOptions.outcomeID` has if its commit succeeds.
     case announcedResult(ResultEnd)
@@ -45,6 +47,7 @@ package enum ForwardedReply {
             case .rows: self = .rows(rest)
             case .rowPiece: self = .rowPiece(try PayloadChunk(&reader))
             case .wantsFile: self = .wantsFile([UInt8](rest))
+            case .authChallenge: self = .authChallenge([UInt8](rest))
             case .progress: self = .progress([UInt8](rest))
             case .prepared: self = .prepared(try PreparedStatement(&reader))
             case .ended: self = .ended(try ResultEnd(&reader, version))
@@ -76,7 +79,7 @@ package enum ForwardedReply {
         case .row(let bytes), .rows(let bytes): frame.append(bytes: bytes)
         case .rowPiece(let piece): frame += piece.forwardingBytes
         case .prepared(let statement): frame += statement.forwardingBytes
-        case .wantsFile(let bytes), .progress(let bytes): frame += bytes
+        case .wantsFile(let bytes), .progress(let bytes), .authChallenge(let bytes): frame += bytes
         case .ended(let end), .announcedResult(let end): end.encode(version, into: &frame)
         case .failed(let error): frame += error.forwardingBytes
         case .done(let fields): frame += fields.flatMap(\.forwardingBytes)
@@ -93,6 +96,7 @@ package enum ForwardedReply {
         case .prepared: .prepared
         case .wantsFile: .wantsFile
         case .progress: .progress
+        case .authChallenge: .authChallenge
         case .ended: .ended
         case .announcedResult: .announcedResult
         case .failed: .failed

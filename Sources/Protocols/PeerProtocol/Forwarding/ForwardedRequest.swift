@@ -9,6 +9,10 @@ package enum ForwardedRequest: Equatable, Sendable {
     case loginOptions(LoginOptions, isDriver: Bool)
     /// The client's credentials, as `ForwardedLogin` encodes them.
     case login([UInt8])
+    /// The login of a gateway's client. The master may send challenges before its reply.
+    indirect case relayedLogin(RelayedLogin)
+    /// The client's response to a challenge. This has no reply.
+    case authResponse([UInt8])
     case identity(ForwardedIdentity)
     case consistency(ReadConsistency)
     /// The ID that the client has given to the next statement's transaction.
@@ -26,7 +30,7 @@ package enum ForwardedRequest: Equatable, Sendable {
 
     enum Kind: UInt8 {
         case preparation = 1, execution, fetch, closeCursor, fieldList, loginOptions, login, filePart, interruption, commitID, identity, runOptions
-        case query, transactionID, consistency, outcome
+        case query, transactionID, consistency, outcome, relayedLogin, authResponse
     }
 
     /// Whether a frame that begins with this byte is a statement, which may be answered with an error instead of being read.
@@ -51,6 +55,8 @@ package enum ForwardedRequest: Equatable, Sendable {
         case .closeCursor: .closeCursor(try reader.integer(UInt32.self))
         case .loginOptions: try readLoginOptions(&reader)
         case .login: .login([UInt8](reader.unreadBytes))
+        case .relayedLogin: try RelayedLogin(&reader).map { .relayedLogin($0) }
+        case .authResponse: .authResponse([UInt8](reader.unreadBytes))
         case .identity: try ForwardedIdentity(&reader).map { .identity($0) }
         case .runOptions: try RunOptions(&reader).map { .runOptions($0) }
         case .filePart: .filePart([UInt8](reader.unreadBytes))
@@ -78,7 +84,7 @@ package enum ForwardedRequest: Equatable, Sendable {
         return .statement(sql, .execution(values))
     }
 
-    private static func readLoginOptions(_ reader: inout PayloadReader) throws(TruncatedPayloadError) -> ForwardedRequest {
+    static func readLoginOptions(_ reader: inout PayloadReader) throws(TruncatedPayloadError) -> ForwardedRequest {
         let flags: UInt8 = try reader.integer(UInt8.self)
         let isDriver: Bool = try reader.integer(UInt8.self) != 0
         var options: LoginOptions = LoginOptions(
@@ -109,6 +115,10 @@ package enum ForwardedRequest: Equatable, Sendable {
             let flags: UInt8 = (options.countsFoundRows ? 1 : 0) | (options.allowsLocalInfile ? 2 : 0) | (options.ignoresSpace ? 4 : 0)
             frame += [Kind.loginOptions.rawValue, flags, isDriver ? 1 : 0] + (options.collation ?? "").utf8
         case .login(let bytes): frame += [Kind.login.rawValue] + bytes
+        case .relayedLogin(let login):
+            begin(.relayedLogin)
+            login.encode(into: &frame)
+        case .authResponse(let bytes): frame += [Kind.authResponse.rawValue] + bytes
         case .identity(let identity): frame += [Kind.identity.rawValue] + identity.encodedBytes
         case .consistency(let level): begin(.consistency, text: level.rawValue)
         case .transactionID(let id): begin(.transactionID, text: id.description)

@@ -34,7 +34,8 @@ extension ForwardedRequest {
         case .consistency(let level): return Array(".consistency \(level.rawValue)\n".utf8)
         case .transactionID(let id): return Array(".id \(id)\n".utf8)
         case .outcome(let id): return Array(".outcome \(id)\n".utf8)
-        case .statement, .loginOptions, .login, .identity, .commitID, .closeCursor, .runOptions, .filePart, .interruption:
+        case .statement, .loginOptions, .login, .relayedLogin, .authResponse, .identity, .commitID, .closeCursor, .runOptions, .filePart,
+            .interruption:
             let body: [UInt8] = releasedBody
             return Array(".sql \(body.count)\n".utf8) + body + [UInt8(ascii: "\n")]
         }

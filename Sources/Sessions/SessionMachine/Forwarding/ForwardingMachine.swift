@@ -55,6 +55,8 @@ package struct ForwardingMachine {
         /// The result of an autocommit write, which the master announces before it commits.
         var announcedResult: ResultEnd?
         var isInterrupted = false
+        /// Nil unless the request is the login of a gateway's client. It receives the master's reply.
+        var loginFields: [ReplyField]?
         /// The end of the first step's reply, if it has arrived.
         var replyEnd: ReplyEnd?
         /// Whether the client has received part of the first step's reply.
@@ -132,6 +134,13 @@ package struct ForwardingMachine {
         return beginExchange(new)
     }
 
+    /// Opens the session's connection in order to check its login. It succeeds with the fields of the master's reply.
+    package mutating func logIn() -> [Action] {
+        var new: Exchange = Exchange(steps: replayProgress.openingSteps(hasAccount: true))
+        new.loginFields = []
+        return beginExchange(new)
+    }
+
     /// Kills the current request. A request that has not been sent yet is dropped.
     package mutating func interruptRequest() -> [Action] {
         guard let first = exchange.steps.first else { return [] }
@@ -150,7 +159,9 @@ package struct ForwardingMachine {
     }
 
     private mutating func sendNextStep() -> [Action] {
-        guard let step = exchange.steps.first else { return finishExchange(.rejected(.interrupted)) }
+        guard let step = exchange.steps.first else {
+            return finishExchange(exchange.loginFields.map { .succeeded(fields: $0) } ?? .rejected(.interrupted))
+        }
         exchange.replyEnd = nil
         exchange.hasRelayedReply = false
         let actions: [Action] = step.isReplyRelayed && exchange.isInterrupted ? [.send(step), .sendInterrupt] : [.send(step)]
@@ -263,6 +274,7 @@ package struct ForwardingMachine {
         exchange.steps.removeFirst()
         if case .commitID(let id) = step { return commitIDStored(id, error: exchange.error) }
         if let error = exchange.error { return precedingStepRejected(step, error) }
+        if case .login = step, case .fields(let fields) = end, exchange.loginFields != nil { exchange.loginFields = fields }
         if case .outcome = step { return finishExchange(Self.outcome(end)) }
         if case .beginSnapshot(let position) = step, case .result(let result) = end, result.position != position {
             // Another transaction has committed since the client began its snapshot.
@@ -303,7 +315,7 @@ package struct ForwardingMachine {
         case .login:
             resetConnectionState()
             let denied = ReplyError(.auth, "the master does not let this account in (\(error.messageText)); this was not run")
-            return [.disconnect] + finishExchange(.rejected(error.code == .node(.auth) ? denied : error))
+            return [.disconnect] + finishExchange(.rejected(error.code == .node(.auth) && exchange.loginFields == nil ? denied : error))
         case .outcome, .commitID, .beginSnapshot: return finishExchange(.rejected(error))
         case .database: return finishExchange(.rejected(error.addingContext("the master's answer to this session's USE; this was not run")))
         case .setting(let sql, let version):

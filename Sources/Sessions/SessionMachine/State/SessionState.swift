@@ -565,10 +565,11 @@ package struct SessionState {
     }
 
     /// Records an autocommit write whose master was lost after the commit.
-    mutating func recordRecoveredWrite(_ result: ResultEnd) {
+    mutating func recordRecoveredWrite(_ result: ResultEnd, role: Role) {
         if let id = result.announcedLastInsertID ?? (result.insertID == 0 ? nil : result.insertID) { local.lastInsertID = id }
-        // The warnings went with the master.
-        diagnostics.statementRan(at: result.warningCount == 0 ? .local(local.diagnosticsLossCount) : .nowhere, setsFoundRows: false)
+        // The warnings went with the master. The row count is here, where a session of the master port runs nothing.
+        let isReadable: Bool = result.warningCount == 0 && (role == .master || !isBoundToMaster)
+        diagnostics.statementRan(at: isReadable ? .local(local.diagnosticsLossCount) : .nowhere, setsFoundRows: false)
         lastRanOnMaster = false
         local.savedRowCount = Int64(clamping: result.affectedRows)
     }

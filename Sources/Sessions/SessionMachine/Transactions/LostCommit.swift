@@ -10,6 +10,17 @@ package enum TransactionOutcome: Equatable, Sendable {
     /// The transaction is not committed, and will not be unless the client sends it again.
     case notCommitted
 
+    /// Returns nil if the fields are not a reply to the `.outcome` command.
+    package init?(_ fields: [ReplyField]) {
+        if case .text("gtid", let gtid)? = fields.last, fields.first == .text("outcome", "committed") {
+            self = .committed(GTID(gtid))
+        } else if let outcome = [Self.open, .notCommitted].first(where: { $0.replyFields == fields }) {
+            self = outcome
+        } else {
+            return nil
+        }
+    }
+
     /// The reply to the `.outcome` command.
     package var replyFields: [ReplyField] {
         switch self {

@@ -15,6 +15,8 @@ package enum ClientRequest: Equatable, Sendable {
     case logInAgain
     /// A slave logs in on behalf of its client.
     case logIn(ForwardedLogin)
+    /// A gateway relays its client's login. Reading must go on behind it, because the client may have to answer challenges.
+    indirect case relayedLogin(RelayedLogin)
     /// A slave gives the open transaction an ID before its COMMIT.
     case commitID(TransactionID)
     /// A slave describes the client's session. It sends this only to a master whose greeting has `identity`.
@@ -32,7 +34,7 @@ package enum ClientRequest: Equatable, Sendable {
     var isLogin: Bool {
         switch self {
         case .command(.auth), .logIn, .logInAgain: true
-        case .statement, .command, .begin, .identity, .runOptions, .commitID, .closeCursor, .malformed, .fatal: false
+        case .statement, .command, .begin, .relayedLogin, .identity, .runOptions, .commitID, .closeCursor, .malformed, .fatal: false
         }
     }
 
@@ -56,6 +58,7 @@ extension ClientRequest {
         case .statement(let sql, let form)?: self = .statement(sql, form)
         case .loginOptions(let options, let isDriver)?: self = .begin(options, isDriver: isDriver)
         case .login(let bytes)?: self = bytes.withUnsafeBytes(Self.login).map { .logIn($0) } ?? .fatal(Self.invalidRequest)
+        case .relayedLogin(let login)?: self = .relayedLogin(login)
         case .identity(let identity)?: self = .identity(identity)
         case .runOptions(let options)?: self = .runOptions(options)
         case .commitID(let id)?: self = .commitID(id)
@@ -63,7 +66,7 @@ extension ClientRequest {
         case .transactionID(let id)?: self = .command(.id(id))
         case .consistency(let level)?: self = .command(.consistency(level))
         case .outcome(let id)?: self = .command(.outcome(id))
-        case .filePart?, .interruption?: return nil
+        case .filePart?, .interruption?, .authResponse?: return nil
         case nil: self = .fatal(Self.invalidRequest)
         }
     }

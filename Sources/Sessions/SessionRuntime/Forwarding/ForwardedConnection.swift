@@ -2,6 +2,7 @@ import Authentication
 import ClusterModel
 import EventLoop
 import MySQLProtocol
+import NodeCore
 import PeerProtocol
 import SystemIO
 import TLS
@@ -37,10 +38,10 @@ final class ForwardedConnection: ChannelHandler, FileReceiver {
         encryption.startTLS(channel, to: address)
     }
 
-    func greet(as slave: NodeID, _ version: ForwardingVersion) {
+    func greet(as node: NodeFacts, _ version: ForwardingVersion) {
         self.version = version
         partialGreetingLine = []
-        channel.write(ForwardingGreeting.line(from: slave, version))
+        channel.write(node.gateway.map { ForwardingGreeting.line(fromGateway: $0.instance) } ?? ForwardingGreeting.line(from: node.id, version))
     }
 
     func send(_ request: ForwardedRequest) { channel.write { request.encode(version, into: &$0) } }

@@ -36,18 +36,26 @@ final class ForwardingExecutor: StatementExecutor, ForwardedConnectionOwner {
     private var environment: SessionEnvironment { scope.environment }
 
     func execute(_ execution: Execution, done: @escaping (ExecutionOutcome) -> Void) {
+        if connection == nil, scope.gatewayLogin?.isRepeatable == false { return done(.rejected(.loginConnectionLost)) }
         self.onOutcome = done
         hasTextRows = execution.statement.form.isText
         mayCommit = execution.statement.classification.mayCommit
-        let hasAccount: Bool = scope.identity.account != nil
+        let hasAccount: Bool = hasLogin
         let client = inPlace(&scope.state) { ForwardingMachine.ClientSettings($0, hasAccount: hasAccount) }
         perform(scope.state.forwarding.execute(execution, for: client))
     }
 
     func sendStatelessRequest(_ step: ForwardingStep, done: @escaping (ExecutionOutcome) -> Void) {
         self.onOutcome = done
-        perform(scope.state.forwarding.sendStatelessRequest(step, hasAccount: scope.identity.account != nil))
+        perform(scope.state.forwarding.sendStatelessRequest(step, hasAccount: hasLogin))
     }
+
+    func logIn(done: @escaping (ExecutionOutcome) -> Void) {
+        self.onOutcome = done
+        perform(scope.state.forwarding.logIn())
+    }
+
+    private var hasLogin: Bool { scope.gatewayLogin != nil || scope.identity.account != nil }
 
     func interrupt() -> Bool {
         perform(scope.state.forwarding.interruptRequest())
@@ -123,8 +131,9 @@ final class ForwardingExecutor: StatementExecutor, ForwardedConnectionOwner {
         func run(_ sql: [UInt8]) { connection.send(.statement(sql, .text)) }
         switch step {
         case .statement(let statement): connection.send(.statement(statement.sql, statement.form))
-        case .greeting: connection.greet(as: environment.node.id, .frames)
+        case .greeting: connection.greet(as: environment.node, .frames)
         case .login:
+            if let login = scope.gatewayLogin { return connection.send(.relayedLogin(login.request)) }
             let secret = environment.sharedState.encryption.secret(to: environment.node.masterAddress?.description ?? "")
             if let account = scope.identity.account { connection.send(.login(ForwardedLogin(account, by: secret).encodedBytes)) }
         case .options(let options, let isDriver): connection.send(.loginOptions(options, isDriver: isDriver))
@@ -149,7 +158,9 @@ final class ForwardingExecutor: StatementExecutor, ForwardedConnectionOwner {
 
     func receivedGreetingReply(_ line: [UInt8]) {
         guard let connection else { return }
-        if connection.version == .frames, ForwardingGreeting.refusesVersion(line) { return connection.greet(as: environment.node.id, .text) }
+        if connection.version == .frames, !environment.conditions.isGateway, ForwardingGreeting.refusesVersion(line) {
+            return connection.greet(as: environment.node, .text)
+        }
         if let problem = ForwardingGreeting.rejectionReason(in: line, from: dialedMasterAddress?.description ?? "-", environment.node.configuration) {
             return reportConnectionLoss(problem)
         }
@@ -164,6 +175,9 @@ final class ForwardingExecutor: StatementExecutor, ForwardedConnectionOwner {
             guard let actions = scope.state.forwarding.sessionStateReported(report) else { return protocolViolated() }
             return perform(actions)
         case .carriedVariables(let report): return scope.state.forwarding.variablesCarried(report)
+        case .authChallenge(let challenge):
+            guard let login = scope.gatewayLogin else { return protocolViolated() }
+            return login.answer(challenge) { [weak connection] in connection?.send(.authResponse($0)) }
         case .announcedResult(let result): return scope.state.forwarding.resultAnnounced(result)
         // The master closes a session that has been idle for too long.
         case .failed(let error) where scope.state.forwarding.isIdle: return reportConnectionLoss("the master ended it: \(error.codeAndMessage)")
@@ -217,7 +231,7 @@ final class ForwardingExecutor: StatementExecutor, ForwardedConnectionOwner {
             replies.ended(end)
         case .failed(let error): replies.failed(error)
         case .done(let fields): replies.commandSucceeded(fields)
-        case .sessionState, .announcedResult, .carriedVariables: break
+        case .sessionState, .announcedResult, .carriedVariables, .authChallenge: break
         }
         return true
     }

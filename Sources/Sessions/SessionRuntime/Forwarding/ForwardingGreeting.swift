@@ -11,6 +11,17 @@ enum ForwardingGreeting {
 
     static func line(from slave: NodeID, _ version: ForwardingVersion) -> [UInt8] { Array(".forwarded \(slave) \(version.rawValue)\n".utf8) }
 
+    static func line(fromGateway instance: String) -> [UInt8] { Array(".gateway-session \(instance) \(ForwardingVersion.frames.rawValue)\n".utf8) }
+
+    /// Returns the gateway, if this node is master and has admitted it under the key of this connection.
+    static func admit(_ gateway: AdmittedGateway?, keyID: String?, version: Int, _ node: NodeFacts) throws(ReplyError) -> AdmittedGateway {
+        guard version == ForwardingVersion.frames.rawValue else { throw ReplyError(.badRequest, versionRefusal) }
+        guard node.statementRole == .master, let gateway, gateway.keyID == keyID else {
+            throw ReplyError(.notMaster, "this node is not the master, or has not admitted this gateway")
+        }
+        return gateway
+    }
+
     /// Throws the reason why this node does not accept the session, if there is one.
     static func admit(_ slave: NodeID, version: Int, _ node: NodeFacts) throws(ReplyError) -> ForwardingVersion {
         guard let version = ForwardingVersion(rawValue: version) else { throw ReplyError(.badRequest, versionRefusal) }

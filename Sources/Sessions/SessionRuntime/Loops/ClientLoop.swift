@@ -10,6 +10,8 @@ package import SystemIO
     let clientThreads: [(LoopExecutor, EventLoop)]
     let httpThread: (LoopExecutor, EventLoop)
 
+    package var clientLoopCount: Int { clientThreads.count }
+
     package init(_ settings: NodeSettings) throws(SystemError) {
         var all: [(LoopExecutor, EventLoop)] = []
         for number in 1...settings.clientLoopCount(cores: MachineResources().coreCount(schedulable: Int(ddb_core_count()))) {

@@ -2,23 +2,22 @@ package import AdminService
 package import Authentication
 import ClusterModel
 package import EventLoop
-import LocalDatabase
-package import MariaDBConnector
 import NodeConfig
 package import NodeCore
-import NodeLogging
+package import NodeLogging
 package import PeerProtocol
 import TLS
 import Telemetry
 
-/// The node's handle on the client loops: distributes connections among them, and publishes the node's state and database target to them.
+/// The node's handle on the client loops: distributes connections among them, and publishes the node's state to them.
 ///
 /// Updates are sent in order, as one batch at the end of the loop's turn, so that no session sees a half-applied change.
 @LoopActor package final class ClientLoops: IterationEndWork {
     /// The node's facts are polled because some of them change with time alone, without an event.
     private static let factsPollIntervalMs = 50
 
-    private let context: NodeContext
+    private let loop: EventLoop
+    private let log: NodeLog
     private let currentFacts: @LoopActor () -> NodeFacts
     package let sharedState: SharedClientState
     private let clientLoops: [ClientLoop]
@@ -27,10 +26,7 @@ import Telemetry
     /// HTTP has its own loop, so that busy clients delay no health probe, and a flood of HTTP requests delays no client or election.
     private let httpLoop: ClientLoop
     package let privilegeWatch: PrivilegeWatch
-    private let viewDetector: SessionViewDetector
     package let loginQueue: LoginQueue
-    package let outcomeMaintenance: OutcomeMaintenance
-    private var defaults = SessionDefaults()
     private var publishedFacts: NodeFacts
     private var pendingMessages: [@Sendable (ClientService) -> Void] = []
     private var isPublishScheduled = false
@@ -38,28 +34,21 @@ import Telemetry
 
     /// - Parameter facts: returns the node's current state.
     package init(
-        _ context: NodeContext, on threads: ClientThreads, delegate: any SessionDelegate, admin: any AdminHandler,
-        facts: @escaping @LoopActor () -> NodeFacts
+        _ loop: EventLoop, _ log: NodeLog, _ sharedState: SharedClientState, on threads: ClientThreads, delegate: any SessionDelegate,
+        admin: any AdminHandler, facts: @escaping @LoopActor () -> NodeFacts
     ) {
-        self.context = context
+        self.loop = loop
+        self.log = log
+        self.sharedState = sharedState
         self.currentFacts = facts
-        let settings = context.settings
-        sharedState = SharedClientState(
-            context.appliedPosition, context.encryption, connectionsMax: settings.pool.connectionsMax,
-            outputBytes: settings.limits.totalOutputBytesMax,
-            loops: threads.clientThreads.count, writeGate: context.writeGate, mayHaveTemporaryIndex: context.database.mayHaveTemporaryIndex,
-            hasRecentReaders: context.database.hasRecentReaders, pendingDDL: context.database.pendingDDL)
-        privilegeWatch = PrivilegeWatch(context.loop, sharedState.privilegeGeneration)
-        viewDetector = SessionViewDetector(context.database.control, sharedState.sessionViewFlag)
-        loginQueue = LoginQueue(context, privilegeWatch, sharedState.privilegeGeneration)
-        outcomeMaintenance = OutcomeMaintenance(context, sharedState.outcomes) { facts().writeRefusal != nil }
+        privilegeWatch = PrivilegeWatch(loop, sharedState.privilegeGeneration)
+        loginQueue = LoginQueue(loop, log, privilegeWatch, sharedState.privilegeGeneration)
         publishedFacts = facts()
         operatorLoop = ClientLoop(LoopActor.executor)
         // This is safe because `operatorLoop` runs on the current loop and thread.
-        nonisolated(unsafe) let own = context.loop
+        nonisolated(unsafe) let own = self.loop
         let common = sharedState
         let told = publishedFacts
-        let log = context.log
         let services = NodeServices(delegate: delegate, logins: loginQueue, admin: admin)
         operatorLoop.assumeIsolated { $0.startService(own, common, services, told, log: log) }
         func begin(_ executor: LoopExecutor, _ loop: EventLoop) -> ClientLoop {
@@ -71,7 +60,6 @@ import Telemetry
         }
         clientLoops = threads.clientThreads.map { begin($0, $1) }
         httpLoop = begin(threads.httpThread.0, threads.httpThread.1)
-        context.database.control.linkedConnections += [context.database.positionConnection, privilegeWatch.connection]
         scheduleFactsPoll()
     }
 
@@ -106,7 +94,7 @@ import Telemetry
     private func schedulePublish() {
         guard !isPublishScheduled else { return }
         isPublishScheduled = true
-        context.loop.runAtIterationEnd(self)
+        loop.runAtIterationEnd(self)
     }
 
     package func loopIterationEnded() {
@@ -127,83 +115,18 @@ import Telemetry
     }
 
     private func scheduleFactsPoll() {
-        context.loop.after(milliseconds: Self.factsPollIntervalMs) { [weak self] in
+        loop.after(milliseconds: Self.factsPollIntervalMs) { [weak self] in
             self?.nodeChanged()
             self?.scheduleFactsPoll()
         }
     }
 
-    // MARK: The database
-
-    /// Sets the target of each loop's administrator connection. Nil means that the database is down.
-    package func setAdministratorTarget(by administrator: DatabaseTarget?) {
-        broadcast { $0.environment.administratorConnection.setTarget(administrator) }
-    }
-
-    package func databaseStarted() { viewDetector.databaseStarted() }
-
-    /// The `health` message about session defaults that the node does not support, or nil if there are none.
-    package var defaultsProblem: String? { defaults.healthProblem }
-
-    /// Reloads the defaults after a client changed global variables. `done` receives whether the defaults for new connections changed.
-    ///
-    /// - Parameter allowsNewParsing: whether a `sql_mode` that changes how SQL is parsed applies at once.
-    package func reloadDefaults(allowsNewParsing: Bool, _ done: @escaping @LoopActor (Bool) -> Void) {
-        let old = defaults
-        loadDefaults { [self] error in
-            if error == nil, !allowsNewParsing { defaults = old.updated(by: defaults) }
-            done(defaults != old)
-        }
-    }
-
-    /// Reads the session defaults from the database. `done` receives the error, or nil on success.
-    package func loadDefaults(_ done: @escaping @LoopActor (DatabaseError?) -> Void) {
-        context.database.control.query(SessionDefaults.defaultsQuery) { [self] result in
-            switch result {
-            case .success(let found):
-                defaults = SessionDefaults(found)
-                done(nil)
-            case .failure(let error): done(error)
-            }
-        }
-    }
-
-    /// Opens new database connections with the settings for the node's current role. Pinned connections stay as they are.
-    package func openDatabase() {
-        let settings = context.settings
-        // Every connection gets the same setup, so that the server parses SQL as the gate does.
-        var setup = [defaults.connectionSetupSQL(statementMs: settings.limits.statementTimeoutMs, waitTimeoutS: DatabaseServer.waitTimeoutS)]
-        // The gate already refuses writes on a slave. This blocks any that it misses, whatever the account's privileges are.
-        if currentFacts().statementRole == .slave { setup.append("SET SESSION TRANSACTION READ ONLY") }
-        let target = context.database.server?.clientTarget(
-            setup: setup, multiStatements: settings.session.allowsMultiStatements || settings.mysql.allowsMultiStatements)
-        let database = ClientDatabase(
-            target: target, defaults: defaults, administratorAccount: context.database.server?.administratorLogin,
-            grantingAccount: context.database.server?.grantingLogin)
-        loginQueue.setDatabaseTarget(target)
-        broadcast { $0.use(database) }
-        privilegeWatch.databaseOpened()
-    }
-
-    /// Stops running clients' statements until `openDatabase` is called.
-    package func closeDatabase() {
-        loginQueue.setDatabaseTarget(nil)
-        broadcast { $0.environment.closeDatabase() }
-    }
-
     // MARK: Timers, queries and shutdown
 
-    /// Must be called once a second.
-    package func pollPrivilegesAndViews() {
-        guard context.database.server?.endpoint != nil else { return }
-        privilegeWatch.tick()
-        viewDetector.checkViews()
-    }
-
     /// Applies the settings that can change at run time.
-    package func reloadSettings() { sharedState.outputBudget.bytesMax = context.settings.limits.totalOutputBytesMax }
+    package func reloadSettings() { sharedState.outputBudget.bytesMax = currentFacts().settings.limits.totalOutputBytesMax }
 
-    package func reportShortage(of kind: ResourceShortages.Kind) { if sharedState.reportShortage(of: kind) { context.log.warning(kind.logMessage) } }
+    package func reportShortage(of kind: ResourceShortages.Kind) { if sharedState.reportShortage(of: kind) { log.warning(kind.logMessage) } }
 
     /// Finds the sessions that are writing or have an open transaction, after all earlier messages are applied. See `ClientSession.activeWork`.
     package func findActiveWork(endingReadersAfterMs milliseconds: Int, holdsReplayable: Bool, _ done: @escaping @LoopActor ([ActiveWork]) -> Void) {

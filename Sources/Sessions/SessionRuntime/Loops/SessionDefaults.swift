@@ -16,9 +16,18 @@ struct SessionDefaults: Equatable {
     let maxAllowedPacketBytes: Int
     private let completionType: String
 
+    private let readVariables: [String: String]
+
+    /// The form in which a gateway receives the defaults.
+    var variables: [String: String] { readVariables.merging(["sql_mode": sqlMode]) { $1 } }
+
     init(_ found: SmallResult? = nil) {
-        var variables: [String: String] = [:]
-        for row in found?.rows ?? [] where row.count == 2 { variables[row[0] ?? ""] = row[1] ?? "" }
+        self.init(variables: found.map { Dictionary($0.rows.filter { $0.count == 2 }.map { ($0[0] ?? "", $0[1] ?? "") }) { $1 } })
+    }
+
+    init(variables found: [String: String]?) {
+        var variables: [String: String] = found ?? [:]
+        readVariables = variables.filter { $0.key != "sql_mode" }
         isLoadedFromDatabase = found != nil
         sqlMode = variables.removeValue(forKey: "sql_mode") ?? ""
         autocommit = variables.removeValue(forKey: "autocommit") != "OFF"

@@ -13,9 +13,9 @@ final class SessionDirectory: Sendable {
     private let acknowledged = Mutex(Position.start)
 
     /// Returns a number that no connected session has. The numbers wrap around, and some sessions outlive that.
-    func takeNumber() -> UInt32 {
+    func takeNumber(below count: UInt32 = SessionID.numberCount) -> UInt32 {
         numbers.withLock { numbers in
-            repeat { numbers.last = (numbers.last + 1) % SessionID.numberCount } while !numbers.inUse.insert(numbers.last).inserted
+            repeat { numbers.last = (numbers.last + 1) % count } while !numbers.inUse.insert(numbers.last).inserted
             return numbers.last
         }
     }

@@ -21,6 +21,7 @@ package final class SharedClientState: Sendable {
     let writeGate: WriteGate
     let pendingDDL: PendingDDL?
     let mayHaveTemporaryIndex: SharedFlag, hasRecentReaders: SharedFlag
+    private let admittedGateways: Mutex<[String: AdmittedGateway]> = Mutex([:])
     private let schemaChangeCount = Atomic<Int>(0)
     private let routineChangeCount = Atomic<Int>(0)
     package let slots: ClientSlots
@@ -50,6 +51,11 @@ package final class SharedClientState: Sendable {
         outputBudget = OutputBudget(bytesMax: outputBytes)
     }
 
+    /// Creates the state of a gateway, which has no database.
+    package convenience init(_ encryption: Encryption, outputBytes: Int, loops: Int) {
+        self.init(AppliedPosition(), encryption, connectionsMax: 1, outputBytes: outputBytes, loops: loops)
+    }
+
     /// A number that changes whenever a client of this node has changed the schema.
     var schemaGeneration: Int { schemaChangeCount.load(ordering: .acquiring) }
 
@@ -61,6 +67,13 @@ package final class SharedClientState: Sendable {
         schemaChangeCount.wrappingAdd(1, ordering: .releasing)
         sessionViewFlag.requestCheck()
     }
+
+    // MARK: Gateways
+
+    /// - Parameter gateway: nil if the master no longer accepts new sessions of the instance.
+    package func setAdmission(_ gateway: AdmittedGateway?, of instance: String) { admittedGateways.withLock { $0[instance] = gateway } }
+
+    func admission(of instance: String) -> AdmittedGateway? { admittedGateways.withLock { $0[instance] } }
 
     // MARK: Memory
 

@@ -127,4 +127,5 @@ import TextProtocol
 
     func acceptReplicationLink(_ connection: Connection, version: Int, rest: [UInt8]) { close(connection.descriptor) }
     func acceptPeerConnection(_ connection: Connection, version: Int, rest: [UInt8]) { close(connection.descriptor) }
+    func acceptGatewayLink(_ connection: Connection, version: Int, rest: [UInt8]) { close(connection.descriptor) }
 }

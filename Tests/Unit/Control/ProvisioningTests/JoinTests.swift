@@ -18,7 +18,7 @@ struct JoinTests {
         #expect(try JoinToken(text) == token)
         for count in 0..<text.count { #expect(throws: JoinToken.ParseError.self) { try JoinToken(String(text.prefix(count))) } }
         #expect(throws: JoinToken.ParseError.damaged) { try JoinToken(text.replacing("7001", with: "7002")) }
-        #expect(throws: JoinToken.ParseError.laterFormat) { try JoinToken("ddb2" + text.dropFirst(4)) }
+        #expect(throws: JoinToken.ParseError.laterFormat) { try JoinToken("ddb3" + text.dropFirst(4)) }
     }
 
     @Test func `a proof holds only for its token and the issuer's certificate`() throws {

@@ -17,7 +17,7 @@ struct EnvironmentTests {
 
     @Test func `every key has a variable of its own`() {
         #expect(Set(SettingKey.all.map(\.variableName)).count == SettingKey.all.count)
-        for key in SettingKey.all where key.path != "cluster.secretFile" && key.path != "database.passwordFile" {
+        for key in SettingKey.all where !["cluster.secretFile", "database.passwordFile", "gateway.keyFile"].contains(key.path) {
             #expect(problems([key.variableName + "_FILE": "/nowhere"]).contains("\(key.variableName)_FILE: \"/nowhere\" cannot be read"))
         }
     }

@@ -1,20 +1,20 @@
 import EventLoop
-import MariaDBConnector
+package import MariaDBConnector
 import MySQLProtocol
 
 /// Relays authentication packets between the database and the client. Payloads are unchanged, and each side has its own sequence numbers.
-final class ClientHandshake: LoginRelay {
-    let connectionAttributes: [UInt8]
-    private(set) var nativePasswordResponse: NativePasswordResponse?
-    var isNodeSystemUser = false
+package final class ClientHandshake: LoginRelay {
+    package let connectionAttributes: [UInt8]
+    package private(set) var nativePasswordResponse: NativePasswordResponse?
+    package var isNodeSystemUser = false
     private let sendPacket: ([UInt8], UInt8) -> Void
     private var lastClientSequence: UInt8
-    private(set) var salt: [UInt8]?
+    package private(set) var salt: [UInt8]?
     private var responseHandler: (([UInt8]?) -> Void)? { didSet { challengeSentMs = responseHandler.map { _ in EventLoop.nowMs() } } }
-    private(set) var challengeSentMs: Int?
+    package private(set) var challengeSentMs: Int?
     private var isDisconnected = false
 
-    init(attributes: [UInt8], _ nativeAnswer: NativePasswordResponse?, sequence: UInt8, send: @escaping ([UInt8], UInt8) -> Void) {
+    package init(attributes: [UInt8], _ nativeAnswer: NativePasswordResponse?, sequence: UInt8, send: @escaping ([UInt8], UInt8) -> Void) {
         self.connectionAttributes = attributes
         self.nativePasswordResponse = nativeAnswer
         self.lastClientSequence = sequence
@@ -22,10 +22,10 @@ final class ClientHandshake: LoginRelay {
     }
 
     /// The sequence number of the next packet to the client.
-    var nextSequence: UInt8 { lastClientSequence &+ 1 }
-    var awaitsResponse: Bool { responseHandler != nil }
+    package var nextSequence: UInt8 { lastClientSequence &+ 1 }
+    package var awaitsResponse: Bool { responseHandler != nil }
 
-    func forwardChallenge(_ question: [UInt8], answer: @escaping ([UInt8]?) -> Void) {
+    package func forwardChallenge(_ question: [UInt8], answer: @escaping ([UInt8]?) -> Void) {
         guard !isDisconnected else { return answer(nil) }
         self.responseHandler = answer
         // Remember the database's salt, because a client hashes its password for COM_CHANGE_USER with the last salt that it received.
@@ -35,7 +35,7 @@ final class ClientHandshake: LoginRelay {
         sendPacket(question, nextSequence)
     }
 
-    func responseReceived(_ payload: [UInt8], sequence: UInt8) {
+    package func responseReceived(_ payload: [UInt8], sequence: UInt8) {
         self.lastClientSequence = sequence
         let answer = self.responseHandler
         self.responseHandler = nil
@@ -43,7 +43,7 @@ final class ClientHandshake: LoginRelay {
     }
 
     /// Aborts the exchange, because the client has disconnected.
-    func abort() {
+    package func abort() {
         isDisconnected = true
         responseHandler?(nil)
         responseHandler = nil

@@ -1,0 +1,59 @@
+import Authentication
+import ClusterModel
+package import EventLoop
+import HTTPProtocol
+import NodeConfig
+import NodeCore
+package import SessionRuntime
+package import SystemIO
+import Telemetry
+
+/// Answers a gateway's probes and `/metrics`.
+package struct GatewayRoutes {
+    private let service: ClientService
+    private let meters: [LoopMeter]
+
+    package init(_ service: ClientService, meters: [LoopMeter]) {
+        self.service = service
+        self.meters = meters
+    }
+
+    /// Listens on this event loop until the process exits.
+    package func listen(_ bound: Listener.BoundSocket) throws(SystemError) {
+        try HTTPConnection.listen(bound, service) { $0.sendResponse(response(to: $1)) }
+    }
+
+    private var node: NodeFacts { service.environment.node }
+    private var clientCount: Int { service.environment.sharedState.slots.clientCount }
+
+    private func response(to request: HTTPRequest) -> HTTPResponse {
+        guard ["GET", "HEAD", "OPTIONS"].contains(request.method) else {
+            return HTTPResponse(.methodNotAllowed, error: "a gateway allows only GET, HEAD, OPTIONS").addingHeader("Allow", "GET, HEAD, OPTIONS")
+        }
+        switch request.path {
+        case "/liveness": return HTTPResponse(.ok, state)
+        case "/", "/health", "/readiness": return HTTPResponse(node.gatewayProblem == nil ? .ok : .unavailable, state)
+        case "/metrics": return HTTPResponse(.ok, type: "text/plain; version=0.0.4; charset=utf-8", body: Array(metrics.utf8))
+        default: return HTTPResponse(.notFound, error: "there is nothing here; a gateway has /health, /readiness, /liveness and /metrics")
+        }
+    }
+
+    private var state: JSONValueTree {
+        .object([
+            ("role", .text("gateway")), ("master", .text(node.masterAddress?.description)), ("clients", .number(clientCount)),
+            ("problem", .text(node.gatewayProblem)),
+        ])
+    }
+
+    private var metrics: String {
+        var out: PrometheusWriter = PrometheusWriter()
+        let labels: [String] = [
+            PrometheusWriter.formatLabel("cluster", node.settings.cluster.name), PrometheusWriter.formatLabel("version", DDBVersion.text),
+        ]
+        out.writeGauges("gateway_info", "The gateway's identity; always 1.", [(labels.joined(separator: ","), 1)])
+        out.writeBooleanGauge("gateway_ready", "Whether the gateway has a master and accepts clients.", node.gatewayProblem == nil)
+        out.writeGauge("gateway_nodes_reachable", "The addresses at which the gateway hears a node.", node.gateway?.reachableNodeCount)
+        out.writeSessionMetrics(meters.map(\.counters), clientCount: clientCount, clientsMax: node.settings.limits.connectionsMax)
+        return out.text
+    }
+}

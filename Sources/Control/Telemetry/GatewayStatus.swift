@@ -1,0 +1,33 @@
+/// A gateway as the master lists it.
+package struct GatewayStatus: Equatable, Sendable {
+    /// The gateway's host name, and its address as the master sees it.
+    package var name: String, address: String
+    /// Empty if the cluster has no secret.
+    package var keyID: String
+    package var version: String
+    package var clientCount: Int
+
+    package init(name: String, address: String, keyID: String, version: String, clientCount: Int) {
+        self.name = name
+        self.address = address
+        self.keyID = keyID
+        self.version = version
+        self.clientCount = clientCount
+    }
+
+    /// New fields must be appended.
+    var row: [String?] { [name, address, keyID, version, "\(clientCount)"] }
+
+    init?(row: [String?]) {
+        let fields: [String] = row.map { $0 ?? "" }
+        guard fields.count >= 5, let clientCount = Int(fields[4]) else { return nil }
+        self.init(name: fields[0], address: fields[1], keyID: fields[2], version: fields[3], clientCount: clientCount)
+    }
+
+    var json: JSONValueTree {
+        .object([
+            ("name", .text(name)), ("address", .text(address)), ("key", .text(keyID.isEmpty ? nil : keyID)), ("version", .text(version)),
+            ("clients", .number(clientCount)),
+        ])
+    }
+}

@@ -1,0 +1,253 @@
+import AdminAPI
+import AdminService
+import Authentication
+import ClusterModel
+import DataDirectory
+import EventLoop
+import GatewayMachine
+import Glibc
+import NodeConfig
+import NodeCore
+import NodeLogging
+import PeerProtocol
+import SessionRuntime
+import StatementGate
+import SystemIO
+import TLS
+
+/// A running gateway. It follows the cluster over a link to every member, and tells its sessions where the master is.
+@LoopActor final class Gateway {
+    private static let tickMs: Int = 50
+
+    private let loop: EventLoop
+    private let log: NodeLog
+    private let threads: ClientThreads
+    let encryption: Encryption = Encryption(nil, isRequired: false)
+    private(set) lazy var clients: ClientLoops = ClientLoops(
+        loop, log, SharedClientState(encryption, outputBytes: settings.limits.totalOutputBytesMax, loops: threads.clientLoopCount), on: threads,
+        delegate: self, admin: self
+    ) { [unowned self] in facts }
+    var settings: NodeSettings
+    var keys: [GatewayKey] = [] { didSet { encryption.setGatewayKeys(keys) } }
+    var endpoints: EndpointVariables = EndpointVariables()
+    var own: GatewayFacts
+    var isStopping: Bool = false
+
+    private var members: KnownMembers
+    private var links: [NodeAddress: MemberLink] = [:]
+    private var locator: MasterLocator = MasterLocator()
+    /// The last list and the last defaults of each link.
+    private var lists: [NodeAddress: [String: NodeAddress]] = [:]
+    private var defaults: [NodeAddress: GatewayMessage] = [:]
+    private var appliedDefaults: GatewayMessage?
+    private var master: NodeAddress?
+    private var databaseVersion: String = ""
+    private var mastersReplay: ReplayScope = .all
+    private var electionTimeoutMs: Int = 1000
+    private var masterHeardMs: Int = 0, formerMasterHeardMs: Int = 0
+    /// Whether sessions may still have connections to a master that is lost.
+    private var mustLeaveMaster: Bool = false
+    private var lastReportMs: Int = 0
+    private var lastLoggedReason: String?
+
+    init(_ loop: EventLoop, _ threads: ClientThreads, _ settings: NodeSettings, directory: String, instance: String, log: NodeLog) {
+        self.loop = loop
+        self.threads = threads
+        self.settings = settings
+        self.log = log
+        own = GatewayFacts(instance: instance)
+        members = KnownMembers(directory: directory, seeds: (settings.masterAddress.map { [$0] } ?? []) + settings.peers, log: log)
+    }
+
+    var facts: NodeFacts {
+        var facts: NodeFacts = NodeFacts(settings, id: .unassigned, uuid: "", address: "the port of a node")
+        // The master decides whether a login needs a password.
+        facts.settings.authentication = .accounts
+        facts.settings.failover.electionTimeoutMs = electionTimeoutMs
+        if mastersReplay == .off || settings.failover.replay == .all { facts.settings.failover.replay = mastersReplay }
+        facts.gateway = own
+        facts.gateway?.reachableNodeCount = locator.reachableCount
+        facts.masterAddress = master
+        facts.formerMasterHeardMs = formerMasterHeardMs
+        facts.noMasterReason = master == nil ? locator.noMasterReason : ""
+        facts.hasServedClients = !locator.isRevoked
+        facts.isStopping = isStopping
+        facts.databaseVersion = databaseVersion
+        facts.endpoints = endpoints
+        return facts
+    }
+
+    private var report: GatewayMessage.Report {
+        var system: utsname = utsname()
+        uname(&system)
+        let name: String = withUnsafeBytes(of: system.nodename) { String(decoding: $0.prefix { $0 != 0 }, as: UTF8.self) }
+        return GatewayMessage.Report(
+            instance: own.instance, name: name, version: DDBVersion.text, slot: own.slot, clientCount: clients.sharedState.slots.clientCount)
+    }
+
+    func start() {
+        lastReportMs = EventLoop.nowMs()
+        updateLinks()
+        tick()
+    }
+
+    /// Each tick counts as its nominal time, so that a gateway that was paused does not take its links for silent.
+    private func tick() {
+        for address in locator.timePassed(milliseconds: Self.tickMs) { links[address]?.restart(because: "does not answer") }
+        let nowMs: Int = EventLoop.nowMs()
+        if mustLeaveMaster, nowMs - masterHeardMs >= electionTimeoutMs { announceMaster() }
+        if nowMs - lastReportMs >= MasterLocator.reportIntervalMs {
+            sendReport()
+            logMissingMaster()
+            log.flushSuppressedLines()
+        }
+        loop.after(milliseconds: Self.tickMs) { [self] in tick() }
+    }
+
+    private func sendReport() {
+        lastReportMs = EventLoop.nowMs()
+        let report: GatewayMessage.Report = report
+        for link in links.values { link.send(.report(report)) }
+    }
+
+    private func logMissingMaster() {
+        let reason: String? = master == nil ? locator.noMasterReason : nil
+        if let reason, reason != lastLoggedReason { log.warning("the gateway has no master", ["why": reason]) }
+        lastLoggedReason = reason
+    }
+
+    // MARK: Links
+
+    private func updateLinks() {
+        let wanted: Set<NodeAddress> = members.addresses.union(master.map { [$0] } ?? [])
+        for address in links.keys where !wanted.contains(address) {
+            links.removeValue(forKey: address)?.stop()
+            (lists[address], defaults[address]) = (nil, nil)
+            locator.linkEnded(address, reason: nil)
+        }
+        for address in wanted where links[address] == nil {
+            links[address] = MemberLink(loop, address, encryption, report: { [unowned self] in report }) { [unowned self] in handle($0, from: address)
+            }
+            links[address]?.start()
+        }
+    }
+
+    private func handle(_ event: MemberLink.Event, from address: NodeAddress) {
+        switch event {
+        case .dialed: locator.dialed(address)
+        case .message(let message): handle(message, from: address)
+        case .ended(let reason):
+            (lists[address], defaults[address]) = (nil, nil)
+            locator.linkEnded(address, reason: reason)
+        }
+        followMaster()
+    }
+
+    private func handle(_ message: GatewayMessage, from address: NodeAddress) {
+        switch message {
+        case .members(let cluster, let list):
+            guard !list.isEmpty else { return }
+            guard !keys.isEmpty || cluster == settings.cluster.name && members.matches(list, from: address) else {
+                return links[address]?.restart(because: "belongs to another cluster, named \(cluster)") ?? ()
+            }
+            lists[address] = list
+            members.record(list, isFromMaster: address == master)
+            updateLinks()
+        case .defaults: defaults[address] = message
+        case .heartbeat(let heartbeat):
+            // A node that has not joined a cluster yet has no list.
+            guard lists[address] != nil else { return locator.dialed(address) }
+            locator.received(heartbeat, from: address)
+            followMaster()
+            if address == master { masterHeardMs = EventLoop.nowMs() }
+        case .kill(let request, let kill): clients.perform(kill) { [weak link = links[address]] in link?.send(.killed(request: request, $0)) }
+        case .renewedKey(let text): if let key = GatewayKey(text: text), !keys.isEmpty, !keys.contains(key) { adopt(key) }
+        case .revoked:
+            locator.keyRevoked()
+            links[address]?.restart(because: "has revoked the key")
+        case .report, .killed: break
+        }
+    }
+
+    /// The former key stays, for the nodes that do not have the new secret yet.
+    private func adopt(_ key: GatewayKey) {
+        keys = [key] + keys.prefix(1)
+        let advice: String = "the cluster has a new secret, and the renewed key is not stored; replace the key before the gateway's next start"
+        guard let path = settings.gateway.keyFile else { return log.warning(advice) }
+        do throws(SystemError) { try TextFile.replace(path, with: keys.map(\.text).joined(separator: " ") + "\n") } catch {
+            return log.warning(advice, ["error": "\(error)"])
+        }
+        log.notice("the gateway's key was renewed")
+    }
+
+    // MARK: The master
+
+    private func followMaster() {
+        if let heartbeat = locator.mastersHeartbeat, let address = locator.master {
+            electionTimeoutMs = heartbeat.electionTimeoutMs
+            apply(defaults[address])
+            if own.slot != heartbeat.slot { take(heartbeat.slot) }
+        }
+        guard locator.master != master else { return }
+        if master != nil { formerMasterHeardMs = masterHeardMs }
+        master = locator.master
+        clients.nodeChanged()
+        // A master that hands over still answers on its connections, so they stay until its successor is known.
+        guard let master else { return mustLeaveMaster = true }
+        log.notice("forwarding to the master", ["master": "\(master)"])
+        announceMaster()
+        if let list = lists[master] { members.record(list, isFromMaster: true) }
+        updateLinks()
+    }
+
+    /// Every member learns the slot at once, so that the next master grants the same.
+    private func take(_ slot: UInt32?) {
+        if own.slot != nil {
+            log.warning("the clients are disconnected, because another gateway has the IDs of their sessions")
+            clients.broadcast { $0.closeAllSessions() }
+        }
+        own.slot = slot
+        sendReport()
+    }
+
+    private func announceMaster() {
+        mustLeaveMaster = false
+        clients.broadcast { $0.masterChanged() }
+    }
+
+    private func apply(_ message: GatewayMessage?) {
+        guard case .defaults(let version, let replay, let variables)? = message, message != appliedDefaults else { return }
+        appliedDefaults = message
+        databaseVersion = version
+        mastersReplay = ReplayScope(rawValue: replay) ?? .off
+        clients.broadcast { $0.useMastersDefaults(variables) }
+    }
+}
+
+/// The master answers every statement, so a gateway's sessions ask for none of the facts of a database.
+extension Gateway: SessionDelegate, AdminHandler {
+    private static let noDatabase: ReplyError = ReplyError(.adminRefused, "a gateway has no database; connect to a node")
+
+    func publishFacts() { clients.publishNow() }
+    var notReady: ReplyError? { Self.noDatabase }
+    var stalenessMs: Int? { nil }
+    func serverStateChanged(_ assignments: [GlobalAssignment], _ done: @escaping @LoopActor @Sendable (ReplyError?) -> Void) { done(Self.noDatabase) }
+    func confirmedPosition(_ done: @escaping @LoopActor (Result<Position, ReplyError>) -> Void) { done(.failure(Self.noDatabase)) }
+    func wasRolledBack(_ position: Position) -> Bool { false }
+    func prepareBinlog(_ done: @escaping @LoopActor @Sendable (ReplyError?) -> Void) { done(Self.noDatabase) }
+    func retainedEvents(after position: Position) -> RetainedEvents? { nil }
+    func perform(_ kill: SessionKill, done: @escaping @LoopActor @Sendable (SessionKill.Outcome) -> Void) { done(.unknown) }
+    func listProcesses(_ done: @escaping @LoopActor @Sendable ([[String?]]) -> Void) { done([]) }
+    func cancel(client: UInt64) {}
+
+    func perform(_ command: AdminCommand, for sender: AdminSender, done: @escaping Done) {
+        guard command == .status else { return done(.failure(Self.noDatabase)) }
+        let health: Health = facts.gatewayProblem.map { .problem($0) } ?? .healthy("this gateway forwards to the master.")
+        let fields: [StatusField] = [
+            StatusField("role", "gateway"), StatusField("cluster", settings.cluster.name), StatusField("master", facts.masterDescription),
+            StatusField("key", keys.first?.id ?? "-"), StatusField("version", DDBVersion.text),
+            StatusField("clients", clients.sharedState.slots.clientCount), StatusField("health", value: .health(health)),
+        ]
+        done(.success(.status(fields)))
+    }
+}

@@ -1,0 +1,54 @@
+import EventLoop
+import MySQLProtocol
+import PeerProtocol
+
+/// Either end of the link between a gateway and a node.
+@LoopActor final class GatewayChannel: ChannelHandler {
+    enum Event {
+        case message(GatewayMessage)
+        /// The node has answered the greeting with this error of the text protocol. No packet is long enough to begin like one.
+        case refused(String)
+        case closed(ChannelCloseReason)
+    }
+
+    let channel: Channel
+    private var onEvent: (@LoopActor (Event) -> Void)?
+    private var reader: PacketReader = PacketReader(payloadBytesMax: GatewayMessage.bytesMax)
+    private var hasReceived: Bool = false
+
+    /// The caller must make this the channel's handler.
+    init(_ channel: Channel, onEvent: @escaping @LoopActor (Event) -> Void) {
+        self.channel = channel
+        self.onEvent = onEvent
+        channel.highWaterBytes = 2 * GatewayMessage.bytesMax
+    }
+
+    /// The link ends if the peer has not read the earlier messages.
+    func send(_ message: GatewayMessage) { if channel.isOutputFull { channel.close() } else { channel.write { message.encode(into: &$0) } } }
+
+    /// No event follows.
+    func close() {
+        onEvent = nil
+        channel.closeWhenSent()
+    }
+
+    func received(_ bytes: UnsafeRawBufferPointer) {
+        guard onEvent != nil, !bytes.isEmpty else { return }
+        if !hasReceived, bytes.starts(with: "ERR ".utf8) {
+            onEvent.take()?(.refused(String(decoding: bytes.prefix(500).prefix { (0x20...0x7e).contains($0) }, as: UTF8.self)))
+            return channel.close()
+        }
+        hasReceived = true
+        reader.append(bytes)
+        var message: GatewayMessage?
+        do throws(PacketError) {
+            while try reader.deliverNext({ message = GatewayMessage($0) }) { if let message { onEvent?(.message(message)) } }
+        } catch {
+            channel.close()
+        }
+    }
+
+    func outputDrained() {}
+    func inputEnded() { channel.close() }
+    func channelClosed(_ end: ChannelCloseReason) { onEvent.take()?(.closed(end)) }
+}

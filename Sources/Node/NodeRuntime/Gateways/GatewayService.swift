@@ -1,0 +1,211 @@
+import ClusterModel
+import Consensus
+import DataDirectory
+import EventLoop
+import GatewayMachine
+import JoinTokens
+import NodeConfig
+import NodeCore
+import NodeLogging
+import PeerProtocol
+import PeerTransport
+import SessionRuntime
+import TLS
+import Telemetry
+
+/// A node's side of the links from gateways. Every node tells them about the cluster, and the master admits them.
+@LoopActor final class GatewayService {
+    @LoopActor private final class Link {
+        let channel: GatewayChannel
+        let keyID: String?
+        let address: String
+        var report: GatewayMessage.Report?
+        var heardAtMs: Int = EventLoop.nowMs()
+        var sentAtMs: Int = 0
+        var sentHeartbeat: GatewayMessage.Heartbeat?
+        var sentDescriptionCount: Int = 0
+        var sentKey: GatewayKey?
+
+        init(_ channel: GatewayChannel) {
+            self.channel = channel
+            keyID = channel.channel.transport?.gatewayKeyID
+            address = PeerHost.remoteAddress(of: channel.channel.descriptor) ?? "local"
+        }
+    }
+
+    private static let linksMax: Int = 2048
+    private static let tickMs: Int = 20
+    private static let heartbeatsPerElectionTimeout: Int = 5
+    private static let silenceMsMax: Int = 5 * MasterLocator.reportIntervalMs
+    private static let killTimeoutMs: Int = 2000
+
+    private unowned let node: any NodeServices
+    private let database: DatabaseSupervisor
+    private let isFirstStartPending: @LoopActor () -> Bool
+    private var links: [Int: Link] = [:]
+    private var lastNumber: Int = 0
+    private var leases: GatewayLeases = GatewayLeases()
+    /// The revoked keys, and the node's `roleChangeCount` when it read them. An earlier master may have added others since.
+    private var revoked: (ids: Set<String>, roleChangeCount: Int)?
+    private var isReadingRevoked: Bool = false
+    private var isTickScheduled: Bool = false
+    /// The messages that describe the cluster, and the number of times that they have changed.
+    private var description: (messages: [GatewayMessage], count: Int) = ([], 0)
+    private var pendingKills: [Int: (link: Int, done: @LoopActor (SessionKill.Outcome) -> Void)] = [:]
+
+    init(_ node: any NodeServices, _ database: DatabaseSupervisor, isFirstStartPending: @escaping @LoopActor () -> Bool) {
+        self.node = node
+        self.database = database
+        self.isFirstStartPending = isFirstStartPending
+    }
+
+    private var context: NodeContext { node.context }
+
+    /// Nil unless this node is a master that can admit gateways.
+    private var revokedKeys: Set<String>? {
+        node.roles.isMaster && !context.isStopping && revoked?.roleChangeCount == node.roles.roleChangeCount ? revoked?.ids : nil
+    }
+
+    var statuses: [GatewayStatus] {
+        var byInstance: [String: GatewayStatus] = [:]
+        for link in links.values where link.sentHeartbeat?.slot != nil {
+            guard let report = link.report else { continue }
+            byInstance[report.instance] = GatewayStatus(
+                name: report.name, address: link.address, keyID: link.keyID ?? "", version: report.version, clientCount: report.clientCount)
+        }
+        return byInstance.sorted { ($0.value.name, $0.key) < ($1.value.name, $1.key) }.map(\.value)
+    }
+
+    // MARK: Links
+
+    func accept(_ channel: Channel, version: Int, rest: [UInt8]) {
+        guard version == GatewayMessage.version, links.count < Self.linksMax else {
+            let reason: String =
+                version == GatewayMessage.version ? "it has \(Self.linksMax) gateways already" : "its release is too old for this gateway"
+            channel.write(Array("ERR BAD-REQUEST HY000 \(reason)\n".utf8))
+            return channel.closeWhenSent()
+        }
+        lastNumber += 1
+        let link: Link = Link(GatewayChannel(channel) { [self, number = lastNumber] in handle($0, from: number) })
+        links[lastNumber] = link
+        channel.replaceHandler(to: link.channel)
+        rest.withUnsafeBytes { link.channel.received($0) }
+        if !isTickScheduled { tick() }
+    }
+
+    private func handle(_ event: GatewayChannel.Event, from number: Int) {
+        guard let link = links[number] else { return }
+        switch event {
+        case .message(.report(let report)) where report.instance == link.report?.instance ?? report.instance:
+            link.report = report
+            link.heardAtMs = EventLoop.nowMs()
+            if link.sentHeartbeat?.slot != nil { _ = renewLease(of: link) }
+            guard let key = context.encryption.renewedGatewayKey(for: link.channel.channel), key != link.sentKey else { return }
+            link.sentKey = key
+            link.channel.send(.renewedKey(key.text))
+        case .message(.killed(let request, let outcome)) where pendingKills[request]?.link == number:
+            pendingKills.removeValue(forKey: request)?.done(outcome)
+        case .message: break
+        case .refused, .closed: links[number] = nil
+        }
+    }
+
+    /// The timer runs only while there are gateways.
+    private func tick() {
+        let nowMs: Int = EventLoop.nowMs()
+        endSessions(of: leases.expire(olderThanMs: Self.silenceMsMax, nowMs: nowMs))
+        readRevokedKeysIfDue()
+        let revokedKeys: Set<String>? = revokedKeys
+        let messages: [GatewayMessage] = describeCluster(isAdmitting: revokedKeys != nil)
+        if messages != description.messages { description = (messages, description.count + 1) }
+        let heartbeat: GatewayMessage.Heartbeat = GatewayMessage.Heartbeat(
+            epoch: node.elections.epoch.rawValue, knowsMaster: node.roles.masterAddress != nil,
+            electionTimeoutMs: context.settings.failover.electionTimeoutMs)
+        for (number, link) in links {
+            let isRevoked: Bool = GatewayLeases.isRevoked(link.keyID, revokedKeys ?? [])
+            if isRevoked { link.channel.send(.revoked) }
+            if isRevoked || nowMs - link.heardAtMs > Self.silenceMsMax {
+                links.removeValue(forKey: number)?.channel.close()
+            } else if link.report != nil {
+                send(heartbeat, on: link, isAdmitting: revokedKeys != nil, nowMs: nowMs)
+            }
+        }
+        isTickScheduled = !links.isEmpty || !leases.byInstance.isEmpty
+        if isTickScheduled { context.loop.after(milliseconds: Self.tickMs) { [self] in tick() } }
+    }
+
+    private func describeCluster(isAdmitting: Bool) -> [GatewayMessage] {
+        let members: [String: NodeAddress] = Dictionary(context.membership.configuration.members.map { ($0.uuid, $0.address) }) { $1 }
+        let defaults: GatewayMessage = .defaults(
+            version: database.version, replay: context.settings.failover.replay.rawValue, node.clientAccess.defaultVariables)
+        return [.members(cluster: context.settings.cluster.name, members)] + (isAdmitting ? [defaults] : [])
+    }
+
+    private func send(_ common: GatewayMessage.Heartbeat, on link: Link, isAdmitting: Bool, nowMs: Int) {
+        var heartbeat: GatewayMessage.Heartbeat = common
+        if isAdmitting { heartbeat.slot = link.sentHeartbeat?.slot ?? renewLease(of: link) }
+        let intervalMs: Int = min(MasterLocator.reportIntervalMs, isAdmitting ? common.electionTimeoutMs / Self.heartbeatsPerElectionTimeout : .max)
+        if link.sentDescriptionCount != description.count { for message in description.messages { link.channel.send(message) } }
+        link.sentDescriptionCount = description.count
+        guard heartbeat != link.sentHeartbeat || nowMs - link.sentAtMs >= intervalMs else { return }
+        (link.sentHeartbeat, link.sentAtMs) = (heartbeat, nowMs)
+        link.channel.send(.heartbeat(heartbeat))
+    }
+
+    // MARK: Admission
+
+    private func renewLease(of link: Link) -> UInt32? {
+        guard let report = link.report, let revokedKeys, !GatewayLeases.isRevoked(link.keyID, revokedKeys) else { return nil }
+        let links: [Int: Link] = links
+        let slot: UInt32? = leases.renew(
+            report.instance, keyID: link.keyID, wanted: report.slot, claimed: Set(links.values.compactMap { $0.report?.slot }),
+            start: .random(in: 0 ... .max), nowMs: link.heardAtMs)
+        guard let slot else { return nil }
+        node.clients.sharedState.setAdmission(
+            AdmittedGateway(instance: report.instance, name: report.name, slot: slot, keyID: link.keyID), of: report.instance)
+        return slot
+    }
+
+    private func endSessions(of instances: [String]) {
+        guard !instances.isEmpty else { return }
+        for instance in instances { node.clients.sharedState.setAdmission(nil, of: instance) }
+        node.clients.broadcast { [ended = Set(instances)] in $0.closeSessions(ofGateways: ended) }
+    }
+
+    private func readRevokedKeysIfDue() {
+        let count: Int = node.roles.roleChangeCount
+        guard node.roles.isMaster, database.isServing, !isFirstStartPending(), revoked?.roleChangeCount != count, !isReadingRevoked else { return }
+        isReadingRevoked = true
+        database.clusterSettings.readRevokedKeys { [self] ids in
+            isReadingRevoked = false
+            guard let ids else { return }
+            revoked = (ids, count)
+            endSessions(of: leases.revoke(ids))
+        }
+    }
+
+    /// `done` receives nil once a quorum has stored the revocation.
+    func revokeKey(_ id: String, done: @escaping @LoopActor (ReplyError?) -> Void) throws(ReplyError) {
+        guard JoinToken.gatewayKeyIDLengths.contains(id.count) else { throw ReplyError(.badRequest, "\(id) is not the ID of a key or of a token") }
+        guard node.roles.isMaster else { throw ReplyError(.notMaster, "only the master revokes keys; it is at \(node.roles.masterDescription)") }
+        guard database.settingsDuty == .master else { throw ReplyError(.notReady, "the master can't write now; see .status") }
+        database.clusterSettings.revokeKey(id) { [self] error in
+            revoked?.ids.insert(id)
+            endSessions(of: leases.revoke([id]))
+            done(error)
+        }
+    }
+
+    // MARK: Kills
+
+    func perform(_ kill: SessionKill, done: @escaping @LoopActor @Sendable (SessionKill.Outcome) -> Void) {
+        guard let (number, link) = links.first(where: { $0.value.sentHeartbeat?.slot == kill.targetGatewaySlot }) else {
+            return done(revokedKeys == nil && !links.isEmpty ? .unanswered : .unknown)
+        }
+        lastNumber += 1
+        let request: Int = lastNumber
+        pendingKills[request] = (number, done)
+        link.channel.send(.kill(request: request, kill))
+        context.loop.after(milliseconds: Self.killTimeoutMs) { [self] in pendingKills.removeValue(forKey: request)?.done(.unanswered) }
+    }
+}

@@ -1,0 +1,141 @@
+import Authentication
+import ClusterModel
+import DataDirectory
+import Digests
+import EventLoop
+import Glibc
+import HTTPFrontEnd
+import NodeConfig
+import NodeCore
+import NodeLogging
+import SessionRuntime
+import SystemIO
+import TLS
+
+/// The process that hosts a gateway. It owns the listeners, handles signals and exits.
+@LoopActor final class GatewayProcess {
+    private struct Problem: Error, CustomStringConvertible {
+        let description: String
+        var code: Int32 = 1
+    }
+
+    private static var current: GatewayProcess?
+    private static let drainPollMs: Int = 50
+    /// While the gateway drains, a session without a transaction is closed after this time without a request.
+    private static let drainIdleMs: Int = 250
+
+    private let loop: EventLoop
+    private let log: NodeLog
+    private let directory: String
+    private let gateway: Gateway
+    private let mysql: ProtocolListeners, http: ProtocolListeners
+    private let signals: Signals = Signals()
+    private let readSettings: (@Sendable () -> Result<NodeSettings, ConfigProblems>)?
+
+    static func begin(_ settings: NodeSettings, _ log: NodeLog, _ reload: (@Sendable () -> Result<NodeSettings, ConfigProblems>)?) {
+        do {
+            current = try GatewayProcess(settings, log, reload)
+            try current?.run()
+        } catch {
+            LogWriter.standardError.write("ddbnode: \(error)\n")
+            flushLogAndExit((error as? Problem)?.code ?? 1)
+        }
+    }
+
+    private init(_ settings: NodeSettings, _ log: NodeLog, _ reload: (@Sendable () -> Result<NodeSettings, ConfigProblems>)?) throws {
+        loop = try LoopActor.makeLoop()
+        self.log = log
+        readSettings = reload
+        let port: UInt16 = if case .addresses(let addresses) = settings.mysql.listenMode { addresses.first?.port ?? 0 } else { 0 }
+        directory = settings.dataDirectory ?? "./ddbnode-data/gateway-\(port)"
+        do throws(SystemError) { try FileIO.createDirectories(directory, mode: 0o700) } catch {
+            throw Problem(description: "the data directory \(directory) can't be created: \(error.reason); choose another with --data")
+        }
+        gateway = Gateway(loop, try ClientThreads(settings), settings, directory: directory, instance: try Digests.randomHex(16), log: log)
+        mysql = ProtocolListeners(.mysql, loop, log, gateway.clients)
+        http = ProtocolListeners(.http, loop, log, gateway.clients)
+    }
+
+    private func run() throws {
+        let settings: NodeSettings = gateway.settings
+        try loadCredentials(settings)
+        if let folder = settings.mysql.socketPath.map(TextFile.parentDirectory), mkdir(folder, 0o755) == 0 { chmod(folder, 0o755) }
+        http.serveHTTP = { [meters = gateway.clients.meters.map(\.meter)] (service, bound) throws(SystemError) in
+            try GatewayRoutes(service, meters: meters).listen(bound)
+        }
+        let problem: String? =
+            mysql.open(settings.mysql.listenMode, socket: settings.mysql.socketPath, besides: 0)
+            ?? http.open(settings.http.listenMode, besides: mysql.addresses.first?.port ?? GatewaySettings.defaultAddress.port)
+        if let problem { throw Problem(description: problem) }
+        gateway.endpoints = mysql.endpoints
+        gateway.clients.publishNow()
+        for number in [SIGTERM, SIGINT] { signals.addHandler(number) { [unowned self] in stop() } }
+        signals.addHandler(SIGHUP) { [unowned self] in reload() }
+        gateway.start()
+        reportAlive()
+    }
+
+    /// If this throws, the previous keys and certificate stay in use.
+    private func loadCredentials(_ settings: NodeSettings) throws(Problem) {
+        let texts: [Substring] = String(decoding: settings.gateway.key?.bytes ?? [], as: UTF8.self).split(whereSeparator: \.isWhitespace)
+        let keys: [GatewayKey] = texts.compactMap { GatewayKey(text: $0) }
+        guard keys.count == texts.count, !keys.isEmpty || gateway.keys.isEmpty else {
+            throw Problem(description: "gateway.key is missing, or is not a gateway's key; ddbnode join --gateway fetches one", code: 2)
+        }
+        do { try gateway.encryption.setClientTLS(try ClientCertificates.load(settings.tls, in: directory, address: "")) } catch {
+            throw Problem(description: "\(error)", code: 2)
+        }
+        if gateway.keys.isEmpty || settings.gateway != gateway.settings.gateway { gateway.keys = keys }
+    }
+
+    private func reportAlive() {
+        if ServiceNotifier.isActive { ServiceNotifier.reportAlive(status: "gateway: \(gateway.facts.gatewayProblem ?? "All is well.")") }
+        loop.after(milliseconds: 1000) { [self] in if !gateway.own.isDraining { reportAlive() } }
+    }
+
+    private func reload() {
+        guard let readSettings else { return log.notice("nothing to reload: the gateway was started without --config") }
+        do {
+            let new: NodeSettings = try readSettings().get()
+            try loadCredentials(new)
+            let difference: (changed: [String], fixed: [String]) = NodeSettings.changedKeys(from: gateway.settings, to: new)
+            gateway.settings.reload(from: new)
+            gateway.clients.reloadSettings()
+            NodeLog.setLevel(new.log.level.loggerLevel)
+            log.notice(
+                "configuration reloaded",
+                ["changed": difference.changed.joined(separator: ","), "need_restart": difference.fixed.joined(separator: ",")])
+        } catch {
+            log.error("the configuration was not reloaded", ["problems": "\(error)"])
+        }
+    }
+
+    // MARK: Stopping
+
+    private func stop() {
+        guard !gateway.own.isDraining else { Self.flushLogAndExit(1) }
+        ServiceNotifier.reportStopping()
+        log.notice("stopping", ["clients": "\(gateway.clients.sharedState.slots.clientCount)"])
+        gateway.own.isDraining = true
+        mysql.close()
+        drain(untilMs: EventLoop.nowMs() + gateway.settings.shutdown.drainTimeoutMs)
+    }
+
+    /// Clients may finish their work until the deadline. Then only the running statements may.
+    private func drain(untilMs deadlineMs: Int) {
+        guard gateway.clients.sharedState.slots.clientCount > 0, EventLoop.nowMs() < deadlineMs else {
+            gateway.isStopping = true
+            return gateway.clients.drain { [log] in
+                log.notice("stopped")
+                Self.flushLogAndExit(0)
+            }
+        }
+        gateway.clients.broadcast { [idleMs = Self.drainIdleMs] in $0.closeSessions(idleForMs: idleMs) }
+        loop.after(milliseconds: Self.drainPollMs) { [self] in drain(untilMs: deadlineMs) }
+    }
+
+    private static func flushLogAndExit(_ code: Int32) -> Never {
+        LogWriter.standardError.flush()
+        exit(code)
+    }
+}

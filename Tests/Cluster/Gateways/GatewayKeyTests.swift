@@ -1,0 +1,127 @@
+import ClusterHarness
+import Digests
+import Glibc
+import Testing
+
+extension ClusterTier {
+    /// A gateway's key permits forwarding and nothing else.
+    @Suite struct GatewayKeyTests {
+        private struct Setup {
+            let machines: Machines
+            let nodePort: UInt16, port: UInt16
+            var token = ""
+
+            func connect(_ user: String = "admin", _ password: String = "the password") throws -> Driver {
+                try Driver(socket: nil, port: port, user: user, password: password)
+            }
+
+            func startNode() throws { try machines.start("node", [], ["--config", "node.json"]) }
+            func startGateway() throws {
+                try machines.start("gateway", ["DDBNODE_FAILOVER_CLIENT_WAIT_MS=3000"], ["--config", "gateway.json"])
+                try waitUntil("the gateway listens") { (try? Client(port: port)) != nil }
+            }
+
+            /// Returns the node's answer on a connection that OpenSSL opens with the gateway's key.
+            func send(_ line: String) throws -> String {
+                let parts = try machines.succeed("cat gateway/gateway.key").split { $0 == ":" || $0.isWhitespace }
+                let key = Digests.sha256(Array(parts[2].utf8))
+                let identity = "ddbnode gateway \(parts[1]) \(Digests.hex(Array(Digests.hmacSHA256(key: key, Array("identity".utf8)).prefix(8))))"
+                let client =
+                    "openssl s_client -quiet -tls1_3 -ciphersuites TLS_AES_128_GCM_SHA256 -psk \(Digests.hex(key)) -psk_identity '\(identity)'"
+                return machines.shell("echo '\(line)' | timeout 20 \(client) -connect 127.0.0.1:\(nodePort) 2>&1").output
+            }
+        }
+
+        private func run(_ body: (Setup) throws -> Void) throws {
+            try Machines.run { machines in
+                var setup = Setup(machines: machines, nodePort: Ports.next(), port: Ports.next())
+                try machines.succeed(
+                    "umask 077; echo 'the password' > password; ddbnode init --listen 127.0.0.1:\(setup.nodePort) --config node.json --data node --no-start "
+                        + "--memory 512M --admin-password-file password --mysql-master-listen off --mysql-listen off --http-listen off")
+                try setup.startNode()
+                try waitUntil("the node has its account", within: 120) { machines.shell("ddbnode status node/").code == 1 }
+                setup.token = try machines.succeed("ddbnode token create node/ --gateway | grep -o 'ddb2:[^ ]*' | tr -d '\\n'")
+                try machines.succeed(
+                    "ddbnode join \(setup.token) --gateway --config gateway.json --data gateway --no-start --mysql-listen 127.0.0.1:\(setup.port) "
+                        + "--mysql-socket off --http-listen off")
+                try setup.startGateway()
+                _ = try waitFor("it serves") { try? setup.connect() }
+                try body(setup)
+            }
+        }
+
+        @Test func `neither the key nor its token gives anything but forwarding`() throws {
+            try run { setup in
+                let machines = setup.machines
+                for line in [
+                    ".link 1", ".peer 1", ".forwarded 2 6", ".status", ".shutdown", ".token create 60", ".auth admin the password", "SELECT 1",
+                ] {
+                    #expect(try setup.send(line).contains("permits only forwarding"), "\(line)")
+                }
+                let stranger = try Client(port: setup.nodePort)
+                try stranger.refused("AUTH", ".gateway-link 1")
+                machines.expect("grep -rlF \"$(cat secret)\" gateway gateway.json; echo $?", exitsWith: 0, saying: "1")
+                machines.expect("ddbnode join \(setup.token) --listen 127.0.0.1:\(Ports.next())", exitsWith: 2, saying: "admits only gateways")
+                let nodeToken = "$(ddbnode token create node/ | grep -o 'ddb1:[^ ]*')"
+                machines.expect("ddbnode gateway key \(nodeToken)", exitsWith: 2, saying: "must not have")
+                machines.expect("DDBNODE_CLUSTER_SECRET_FILE=secret ddbnode --config gateway.json", exitsWith: 2, saying: "must not have")
+                let admin = try setup.connect()
+                for command in [".token create 60", ".nodes", ".shutdown"] { try admin.refused(1227, command) }
+                try admin.refused(1227, "STOP SLAVE")
+            }
+        }
+
+        @Test func `the master checks each login, and a session outlives its restart`() throws {
+            try run { setup in
+                let admin = try setup.connect()
+                for sql in ["CREATE USER anna IDENTIFIED BY 'p' REQUIRE SSL", "CREATE USER open", "CREATE USER ben IDENTIFIED BY 'q'"] {
+                    try admin.run(sql)
+                }
+                for (user, password) in [("anna", "wrong"), ("anna", ""), ("nobody", "p"), ("root", "")] {
+                    #expect(#expect(throws: DriverError.self) { try setup.connect(user, password) }.map { [1045, 1698].contains($0.number) } == true)
+                }
+                let (anna, open, changer) = (try setup.connect("anna", "p"), try setup.connect("open", ""), try setup.connect("open", ""))
+                try anna.refused(1142, "SELECT * FROM mysql.global_priv")
+                try changer.changeUser("ben", "q", nil)
+                #expect(throws: DriverError.self) { try changer.changeUser("admin", "wrong", nil) }
+                let client = "mariadb --no-defaults -N -h127.0.0.1 -P\(setup.port) -uben -pq --default-auth=caching_sha2_password"
+                setup.machines.expect("\(client) -e 'SELECT CURRENT_USER()'", exitsWith: 0, saying: "ben@%")
+                Glibc.kill(try #require(setup.machines.pids["node"]), SIGTERM)
+                try setup.machines.waitForEnd("node")
+                try setup.startNode()
+                _ = try waitFor("it serves again", within: 60) { try? setup.connect() }
+                #expect(try [anna, open, changer].flatMap { try $0.run("SELECT CURRENT_USER()") } == ["anna@%", "open@%", "ben@%"])
+            }
+        }
+
+        @Test func `a key outlives a change of the secret, but not its revocation`() throws {
+            try run { setup in
+                let machines = setup.machines
+                let first = try machines.succeed("cat gateway/gateway.key")
+                let id = first.split(separator: ":")[1]
+                machines.expect("ddbnode status node/", exitsWith: 1, saying: "\(id)")
+                try machines.succeed(
+                    #"cp node.json old.json; mv secret former; umask 077; echo 0123456789abcdef0123 > secret; "#
+                        + #"sed -i "s,\"secretFile\",\"formerSecretFile\": \"$PWD/former\"\, &," node.json; ddbnode console node/ -e .reload"#)
+                try waitUntil("the key is renewed") { try machines.succeed("cat gateway/gateway.key") != first }
+                try machines.succeed("cp old.json node.json; ddbnode console node/ -e .reload")
+                machines.kill("gateway")
+                try setup.startGateway()
+                let admin = try waitFor("it serves") { try? setup.connect() }
+                try machines.succeed("ddbnode gateway revoke node/ \(id)")
+                try waitUntil("the gateway knows") { machines.log("gateway").contains("was revoked") }
+                #expect(try admin.refused(1205, "DO 1").contains("was revoked"))
+                for name in ["gateway", "node"] { machines.kill(name) }
+                try setup.startNode()
+                try setup.startGateway()
+                try waitUntil("the next master refuses it too", within: 60) {
+                    #expect(throws: DriverError.self) { try setup.connect() }?.text.contains("was revoked") == true
+                }
+                machines.kill("gateway")
+                try machines.succeed("printf %s '\(first)' > gateway/gateway.key")
+                try setup.startGateway()
+                #expect(#expect(throws: DriverError.self) { try setup.connect() }?.text.contains("no key that this cluster's secret yields") == true)
+            }
+        }
+    }
+}

@@ -1,0 +1,132 @@
+import ClusterHarness
+import Glibc
+import Synchronization
+import Testing
+
+extension ClusterTier {
+    /// An application behind a gateway notices no change of master.
+    @Suite struct GatewayTests {
+        private func run(_ body: (Cluster, Machines, _ port: UInt16) throws -> Void) throws {
+            let schema = ["CREATE TABLE t (id INT AUTO_INCREMENT PRIMARY KEY, v BIGINT)"]
+            try Cluster.runWithSchema(schema, ["failover": #"{"mode": "automatic"}"#]) { cluster in
+                try waitUntil("all vote") { try cluster.nodes.allSatisfy { try $0.status("members") == "1=voter 2=voter 3=voter" } }
+                try Machines.run { try body(cluster, $0, Ports.next()) }
+            }
+        }
+
+        private func startGateway(_ machines: Machines, port: UInt16, through node: NodeProcess, waitMs: Int = 30_000) throws {
+            let arguments = [
+                "--role", "gateway", "--master", "127.0.0.1:\(node.port)", "--mysql-listen", "127.0.0.1:\(port)", "--http-listen", "off",
+            ]
+            try machines.start("gateway", ["DDBNODE_FAILOVER_CLIENT_WAIT_MS=\(waitMs)"], arguments)
+            try waitUntil("the gateway listens") { (try? Client(port: port)) != nil }
+        }
+
+        @Test func `clients that never retry see no error when nodes are killed, frozen, stopped or replaced`() throws {
+            try run { cluster, machines, port in
+                try startGateway(machines, port: port, through: cluster.slave(1))
+                let writers = Writers(port: port)
+                for fault in ["kill", "freeze", "stop", "switchover"] {
+                    try writers.awaitProgress()
+                    let leader = try cluster.waitForLeader()
+                    switch fault {
+                    case "kill": leader.kill()
+                    case "freeze": try leader.hold()
+                    case "stop": try leader.stop()
+                    default: try leader.connect().ok(".switchover")
+                    }
+                    try writers.awaitProgress()
+                    if leader.isRunning { leader.signal(SIGCONT) } else { try leader.launch() }
+                    try waitUntil("all is well", within: 90) { cluster.nodes.allSatisfy { $0.health?.hasPrefix("All is well") == true } }
+                }
+                let acknowledged = try writers.finish()
+                #expect(try Driver(socket: nil, port: port).run("SELECT v FROM d.t ORDER BY v") == acknowledged.sorted().map { "\($0)" })
+            }
+        }
+
+        @Test func `a gateway starts without its configured node, and names the nodes that it cannot reach`() throws {
+            try run { cluster, machines, port in
+                let seed = cluster.slave(1)
+                try startGateway(machines, port: port, through: seed)
+                try Driver(socket: nil, port: port).run("DO 1")
+                machines.kill("gateway")
+                seed.kill()
+                try startGateway(machines, port: port, through: seed, waitMs: 1000)
+                let driver = try waitFor("it serves") { try? Driver(socket: nil, port: port) }
+                for node in cluster.nodes { node.kill() }
+                try waitUntil("it has noticed") { machines.log("gateway").contains("reaches no node") }
+                #expect(try driver.refused(1205, "INSERT INTO d.t (v) VALUES (1)").contains("127.0.0.1:\(seed.port) is unreachable"))
+                #expect(#expect(throws: DriverError.self) { try Driver(socket: nil, port: port) }?.text.contains("reaches no node") == true)
+            }
+        }
+
+        @Test func `its sessions are listed and killed from any node, and finish their transactions when it stops`() throws {
+            try run { cluster, machines, port in
+                try startGateway(machines, port: port, through: cluster.master)
+                nonisolated(unsafe) let victim = try Driver(socket: nil, port: port, database: "d")
+                let id = try victim.run("SELECT CONNECTION_ID()")[0]
+                #expect(id == "\(victim.threadID)")
+                let others = [try Driver(socket: nil, port: port), try Driver(cluster.master), try Driver(cluster.slave(1))]
+                let state = "SELECT STATE FROM information_schema.PROCESSLIST WHERE ID = \(id)"
+                for other in others {
+                    let sleep = Background { try? victim.run("SELECT SLEEP(60)") }
+                    try waitUntil("it sleeps") { try other.run(state) == ["User sleep"] }
+                    try other.run("KILL QUERY \(id)")
+                    _ = try sleep.value(within: 20)
+                }
+                try others[2].run("KILL \(id)")
+                #expect(throws: DriverError.self) { try victim.run("DO 1") }
+                try others[0].refused(1227, ".switchover")
+                for sql in ["BEGIN", "INSERT INTO d.t (v) VALUES (7)"] { try others[0].run(sql) }
+                Glibc.kill(try #require(machines.pids["gateway"]), SIGTERM)
+                try waitUntil("its port is closed") { (try? Client(port: port)) == nil }
+                try others[0].run("COMMIT")
+                #expect(try machines.waitForEnd("gateway") == 0)
+                #expect(try others[1].run("SELECT v FROM d.t") == ["7"])
+            }
+        }
+    }
+}
+
+/// Each writer uses transactions, autocommit, or a new connection for every write. Its first error ends it.
+private final class Writers: Sendable {
+    private let acknowledged = Mutex<[[Int]]>([[], [], []])
+    private let errors = Mutex<[String]>([])
+    private let isEnding = Atomic(false)
+    private nonisolated(unsafe) var threads: [Background<Void>] = []
+
+    init(port: UInt16) {
+        threads = (0..<3).map { kind in
+            Background { [self] in
+                do { try write(kind, port: port) } catch { errors.withLock { $0.append("writer \(kind): \(error)") } }
+            }
+        }
+    }
+
+    private func write(_ kind: Int, port: UInt16) throws {
+        var driver = try Driver(socket: nil, port: port, database: "d")
+        for value in stride(from: kind, to: 1_000_000, by: 3) where !isEnding.load(ordering: .relaxed) {
+            if kind == 2 { driver = try Driver(socket: nil, port: port, database: "d") }
+            let insert = "INSERT INTO t (v) VALUES (\(value))"
+            // The explicit IDs keep the transactions from competing with the other writers.
+            let statements = kind == 0 ? ["BEGIN", "INSERT INTO t VALUES (-1 - \(value), \(value))", "COMMIT"] : [insert]
+            for sql in statements { try driver.run(sql) }
+            acknowledged.withLock { $0[kind].append(value) }
+        }
+    }
+
+    func awaitProgress() throws {
+        let goals = acknowledged.withLock { $0.map { $0.count + 10 } }
+        try waitUntil("all write", within: 60) {
+            errors.withLock { !$0.isEmpty } || acknowledged.withLock { zip($0, goals).allSatisfy { $0.count >= $1 } }
+        }
+        try #require(errors.withLock { $0 } == [])
+    }
+
+    func finish() throws -> [Int] {
+        isEnding.store(true, ordering: .relaxed)
+        for thread in threads { try thread.value() }
+        try #require(errors.withLock { $0 } == [])
+        return acknowledged.withLock { $0.flatMap { $0 } }
+    }
+}
