@@ -134,7 +134,13 @@ package final class Encryption: Sendable {
     /// Whether a gateway may use the channel. It needs a key if the cluster has a secret, whatever `tls.nodes` says.
     package func allowsGateway(_ channel: Channel) -> Bool { state.withLock { $0.secrets == nil } || channel.transport?.gatewayKeyID != nil }
 
-    /// Returns the key that follows from the current secret, if the gateway has connected with another.
+    /// Whether the channel's gateway key follows from a secret that is no longer accepted.
+    package func isGatewayKeyExpired(_ channel: Channel) -> Bool {
+        guard let used = (channel.transport as? TLSTransport)?.gatewayKey else { return false }
+        return !validSecrets.contains { GatewayKey(id: used.id, secret: $0) == used }
+    }
+
+    /// Returns the key that follows from the current secret, if the gateway has connected with that of a former one.
     package func renewedGatewayKey(for channel: Channel) -> GatewayKey? {
         guard let used = (channel.transport as? TLSTransport)?.gatewayKey, let secret = state.withLock(\.secrets)?.current else { return nil }
         let current: GatewayKey = GatewayKey(id: used.id, secret: secret)

@@ -109,6 +109,11 @@ package final class ClientService {
     /// Notifies every session. A session forwarded by a slave learns of the change only with its next statement, which the slave can redirect.
     package func masterChanged() { for session in Array(sessions.values) { session.masterChanged() } }
 
+    /// On a gateway: ends the requests that wait for a silent master. Idle sessions keep their connections, because the master may return.
+    package func masterFellSilent() {
+        for session in Array(sessions.values) where !session.isIdle || session.identity.isLoggingIn { session.masterChanged() }
+    }
+
     /// A connection that a session keeps only for its settings has the former global values, so the session gives it up.
     package func globalsChanged() {
         for session in sessions.values {

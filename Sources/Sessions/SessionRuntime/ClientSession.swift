@@ -27,8 +27,6 @@ package final class ClientSession: IterationEndWork {
     private(set) var client: (any FrontEnd)?
     /// The slave that forwards this session, if one does.
     private(set) var forwardingSlave: NodeID?
-    /// The gateway that forwards this session, if one does.
-    private(set) var gateway: AdmittedGateway?
     private(set) var lastActiveAtMs = EventLoop.nowMs()
     private(set) var readsBinlog = false
     /// Whether a global variable has changed since the session's pinned connection was opened.
@@ -68,6 +66,7 @@ package final class ClientSession: IterationEndWork {
         return inPlace(&scope.state) { $0.lexicalModes(local: local).primary }
     }
     var isDriver: Bool { scope.state.isDriverClient }
+    var gateway: AdmittedGateway? { scope.gateway }
     var isInTransaction: Bool { scope.state.inTransaction }
     var isIdle: Bool { unansweredRequestCount == 0 && pipeline.isEmpty }
 
@@ -201,7 +200,7 @@ package final class ClientSession: IterationEndWork {
     package func acceptGateway(_ instance: String, version: Int, over channel: Channel) {
         let admission: AdmittedGateway? = environment.sharedState.admission(of: instance)
         do throws(ReplyError) {
-            gateway = try ForwardingGreeting.admit(admission, keyID: channel.transport?.gatewayKeyID, version: version, environment.node)
+            scope.gateway = try ForwardingGreeting.admit(admission, keyID: channel.transport?.gatewayKeyID, version: version, environment.node)
         } catch {
             return answer(error)
         }

@@ -114,7 +114,7 @@ struct SessionCommands {
     private func findOutcome(of id: TransactionID) {
         let lookup = OutcomeLookup(environment)
         guard environment.role == .slave else {
-            return lookup.findOnMaster(id) { result in
+            return (scope.gateway == nil ? lookup.findOnMaster : lookup.findForGateway)(id) { result in
                 do throws(ReplyError) { session.answer(try result.get().replyFields) } catch { session.answer(error) }
             }
         }

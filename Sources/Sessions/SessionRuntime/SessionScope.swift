@@ -19,6 +19,8 @@ final class SessionScope {
     /// On the master: the ID that a forwarded session has on its slave. A slave of release 0.1.0 does not send it.
     var forwardedID: SessionID? { forwardedIdentity?.id }
     var forwardedIdentity: ForwardedIdentity?
+    /// On the master: the gateway that forwards this session, if one does.
+    var gateway: AdmittedGateway?
     /// Nil except on a gateway.
     var gatewayLogin: GatewayLogin?
     /// Whether the current request belongs to a replay, or finds out whether one is needed.

@@ -68,6 +68,10 @@ extension ClusterTier {
                 let admin = try setup.connect()
                 for command in [".token create 60", ".nodes", ".shutdown"] { try admin.refused(1227, command) }
                 try admin.refused(1227, "STOP SLAVE")
+                try admin.run("SET GLOBAL long_query_time = 3")
+                try waitUntil("the master has a record") { machines.shell("grep long_query_time node/audit.log").code == 0 }
+                try machines.succeed("echo 0123456789abcdef0123 > secret; ddbnode console node/ -e .reload")
+                try waitUntil("a new secret shuts the key out") { machines.log("gateway").contains("no key that this cluster's secret yields") }
             }
         }
 
@@ -86,7 +90,14 @@ extension ClusterTier {
                 #expect(throws: DriverError.self) { try changer.changeUser("admin", "wrong", nil) }
                 let client = "mariadb --no-defaults -N -h127.0.0.1 -P\(setup.port) -uben -pq --default-auth=caching_sha2_password"
                 setup.machines.expect("\(client) -e 'SELECT CURRENT_USER()'", exitsWith: 0, saying: "ben@%")
-                Glibc.kill(try #require(setup.machines.pids["node"]), SIGTERM)
+                let node = try #require(setup.machines.pids["node"])
+                try admin.run("DO GET_LOCK('kept', 0)")
+                try Processes.hold(node)
+                try waitUntil("the master is silent") { setup.machines.log("gateway").contains("does not answer") }
+                Glibc.kill(node, SIGCONT)
+                _ = try waitFor("it is back") { try? setup.connect() }
+                #expect(try admin.run("SELECT RELEASE_LOCK('kept')") == ["1"])
+                Glibc.kill(node, SIGTERM)
                 try setup.machines.waitForEnd("node")
                 try setup.startNode()
                 _ = try waitFor("it serves again", within: 60) { try? setup.connect() }

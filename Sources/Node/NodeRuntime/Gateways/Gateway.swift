@@ -45,8 +45,6 @@ import TLS
     private var mastersReplay: ReplayScope = .all
     private var electionTimeoutMs: Int = 1000
     private var masterHeardMs: Int = 0, formerMasterHeardMs: Int = 0
-    /// Whether sessions may still have connections to a master that is lost.
-    private var mustLeaveMaster: Bool = false
     private var lastReportMs: Int = 0
     private var lastLoggedReason: String?
 
@@ -95,7 +93,7 @@ import TLS
     private func tick() {
         for address in locator.timePassed(milliseconds: Self.tickMs) { links[address]?.restart(because: "does not answer") }
         let nowMs: Int = EventLoop.nowMs()
-        if mustLeaveMaster, nowMs - masterHeardMs >= electionTimeoutMs { announceMaster() }
+        if master == nil, nowMs - masterHeardMs >= electionTimeoutMs { clients.broadcast { $0.masterFellSilent() } }
         if nowMs - lastReportMs >= MasterLocator.reportIntervalMs {
             sendReport()
             logMissingMaster()
@@ -193,9 +191,9 @@ import TLS
         master = locator.master
         clients.nodeChanged()
         // A master that hands over still answers on its connections, so they stay until its successor is known.
-        guard let master else { return mustLeaveMaster = true }
+        guard let master else { return }
         log.notice("forwarding to the master", ["master": "\(master)"])
-        announceMaster()
+        clients.broadcast { $0.masterChanged() }
         if let list = lists[master] { members.record(list, isFromMaster: true) }
         updateLinks()
     }
@@ -208,11 +206,6 @@ import TLS
         }
         own.slot = slot
         sendReport()
-    }
-
-    private func announceMaster() {
-        mustLeaveMaster = false
-        clients.broadcast { $0.masterChanged() }
     }
 
     private func apply(_ message: GatewayMessage?) {

@@ -97,6 +97,9 @@ import Telemetry
         guard let link = links[number] else { return }
         switch event {
         case .message(.report(let report)) where report.instance == link.report?.instance ?? report.instance:
+            guard !context.encryption.isGatewayKeyExpired(link.channel.channel) else {
+                return links.removeValue(forKey: number)?.channel.close() ?? ()
+            }
             link.report = report
             link.heardAtMs = EventLoop.nowMs()
             if link.sentHeartbeat?.slot != nil { _ = renewLease(of: link) }

@@ -84,9 +84,11 @@ package enum ForwardedRequest: Equatable, Sendable {
         return .statement(sql, .execution(values))
     }
 
-    static func readLoginOptions(_ reader: inout PayloadReader) throws(TruncatedPayloadError) -> ForwardedRequest {
+    static func readLoginOptions(_ reader: inout PayloadReader) throws(TruncatedPayloadError) -> ForwardedRequest? {
         let flags: UInt8 = try reader.integer(UInt8.self)
         let isDriver: Bool = try reader.integer(UInt8.self) != 0
+        // The collation becomes a part of SQL that the gate does not see.
+        guard reader.remainingText.allSatisfy({ $0.isASCII && ($0.isLetter || $0.isNumber || $0 == "_") }) else { return nil }
         var options: LoginOptions = LoginOptions(
             countsFoundRows: flags & 1 != 0, sendsFiles: flags & 2 != 0, collation: reader.unreadBytes.isEmpty ? nil : reader.remainingText)
         options.ignoresSpace = flags & 4 != 0

@@ -34,7 +34,7 @@ package struct RelayedLogin: Equatable, Sendable {
         attributes = [UInt8](try reader.lengthEncodedString())
         certificateHash = [UInt8](try reader.lengthEncodedString())
         guard try reader.integer(UInt8.self) == ForwardedRequest.Kind.loginOptions.rawValue,
-            case .loginOptions(let options, _) = try ForwardedRequest.readLoginOptions(&reader)
+            case .loginOptions(let options, _)? = try ForwardedRequest.readLoginOptions(&reader)
         else { return nil }
         self.options = options
     }

@@ -36,7 +36,7 @@ final class ForwardingExecutor: StatementExecutor, ForwardedConnectionOwner {
     private var environment: SessionEnvironment { scope.environment }
 
     func execute(_ execution: Execution, done: @escaping (ExecutionOutcome) -> Void) {
-        if connection == nil, scope.gatewayLogin?.isRepeatable == false { return done(.rejected(.loginConnectionLost)) }
+        if isLoginLost { return done(.rejected(.loginConnectionLost)) }
         self.onOutcome = done
         hasTextRows = execution.statement.form.isText
         mayCommit = execution.statement.classification.mayCommit
@@ -46,6 +46,7 @@ final class ForwardingExecutor: StatementExecutor, ForwardedConnectionOwner {
     }
 
     func sendStatelessRequest(_ step: ForwardingStep, done: @escaping (ExecutionOutcome) -> Void) {
+        if isLoginLost { return done(.rejected(.loginConnectionLost)) }
         self.onOutcome = done
         perform(scope.state.forwarding.sendStatelessRequest(step, hasAccount: hasLogin))
     }
@@ -55,6 +56,7 @@ final class ForwardingExecutor: StatementExecutor, ForwardedConnectionOwner {
         perform(scope.state.forwarding.logIn())
     }
 
+    private var isLoginLost: Bool { connection == nil && scope.gatewayLogin?.isRepeatable == false }
     private var hasLogin: Bool { scope.gatewayLogin != nil || scope.identity.account != nil }
 
     func interrupt() -> Bool {

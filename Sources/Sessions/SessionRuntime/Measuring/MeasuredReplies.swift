@@ -69,7 +69,8 @@ final class MeasuredReplies: ReplySink {
         endpointFilter = nil
         guard let statement = currentStatement.take() else { return }
         if isAnswered, !batchedReads.isEmpty { self.currentStatement = batchedReads.removeFirst() }
-        guard !scope.state.isForwarded else { return }
+        // A slave measures its own clients. A gateway has no audit log or slow log, and is not trusted with them.
+        guard !scope.state.isForwarded || scope.gateway != nil else { return }
         ended.durationUs = statement.elapsedMicroseconds
         ended.hasFailed = ended.hasFailed || !isAnswered
         let slowMs = scope.environment.settings.log.slowQueryThresholdMs
@@ -86,7 +87,7 @@ final class MeasuredReplies: ReplySink {
         let details: [(String, String)] = [
             ("ms", run.durationUs.dividedBy1000Text), ("digest", DigestTable.digest(of: text)), ("statement", text), ("rows", "\(run.rowCount)"),
             ("result", run.hasFailed ? "failed" : "ok"), ("ran", run.isForwarded ? "on the master" : "here"),
-            ("session", "\(scope.id.rawValue)"), ("user", identity.account?.user ?? "-"),
+            ("session", "\((scope.clientSessionID ?? scope.id).rawValue)"), ("user", identity.account?.user ?? "-"),
             ("from", identity.remoteAddress ?? "local"), ("database", scope.localState.database.map { String(decoding: $0, as: UTF8.self) } ?? "-"),
         ]
         AuditLog.slowQueryLog.addEvent("slow statement", details)

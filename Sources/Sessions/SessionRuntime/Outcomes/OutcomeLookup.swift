@@ -1,4 +1,5 @@
 import ClusterModel
+import LocalDatabase
 import MariaDBConnector
 import NodeCore
 import SessionMachine
@@ -6,6 +7,8 @@ import SessionMachine
 /// Finds the outcome of a transaction by its ID.
 struct OutcomeLookup {
     typealias Completion = (Result<TransactionOutcome, ReplyError>) -> Void
+
+    private static let quorumWaitMs: Int = 1000
 
     private let environment: SessionEnvironment
 
@@ -37,6 +40,19 @@ struct OutcomeLookup {
             guard (try? result.get())?.firstField == "0" else { return done(.success(.open)) }
             outcomes.clearLostConnection(id)
             findInTable(id, done)
+        }
+    }
+
+    /// A gateway cannot wait until it has applied a commit. If the GTID is unknown, a quorum must therefore have the whole binlog.
+    func findForGateway(_ id: TransactionID, _ done: @escaping Completion) {
+        findOnMaster(id) { result in
+            guard case .success(.committed(nil)) = result, environment.commitsWaitForQuorum else { return done(result) }
+            environment.administratorConnection.query("SELECT @@GLOBAL.gtid_binlog_pos") { found in
+                guard let end = (try? found.get())?.firstField.flatMap({ Position(list: $0) }) else { return done(.success(.open)) }
+                _ = environment.appliedPosition.wait(for: end, milliseconds: Self.quorumWaitMs, on: environment.loop) {
+                    done($0 && environment.commitsWaitForQuorum ? result : .success(.open))
+                }
+            }
         }
     }
 

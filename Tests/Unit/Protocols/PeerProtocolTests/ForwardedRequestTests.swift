@@ -27,6 +27,15 @@ import Testing
         ]
     }
 
+    @Test func `a collation cannot carry SQL`() {
+        for text in ["utf8mb4_bin, sql_log_bin=0", "utf8mb4_bin;DO 1", "a'b"] {
+            var bytes: [UInt8] = []
+            ForwardedRequest.loginOptions(LoginOptions(countsFoundRows: false, sendsFiles: false, collation: text), isDriver: true).encode(
+                .frames, into: &bytes)
+            #expect(bytes[4...].withUnsafeBytes { ForwardedRequest($0) } == nil)
+        }
+    }
+
     @Test func `every request comes out of its frame as it went in`() throws {
         let requests = try Self.samples()
         var (bytes, reader, found) = ([UInt8](), PacketReader(payloadBytesMax: .max), [ForwardedRequest?]())
