@@ -26,8 +26,9 @@ REFUSED = re.compile(r"\b(ADMIN-REFUSED|NODE-OWNED|FILES-REFUSED|MULTI-REFUSED|N
 OWN_SERVER = re.compile(
     rb"(?im)(restart|start|shutdown|kill)_mysqld|^ *(--)?shutdown(_server)?\b|mysqld_bootstrap|binlog_xa_prepared|switch_to_mysql_|mysql_upgrade|mysql_binlog\b"
     rb"|include/(have_debug|have_debug_sync|big_test|master-slave)\.inc"
-    rb"|(delete +from|update|rename +table|truncate( +table)?|alter +table|drop +table|replace( +into)?|insert( +into)?) +mysql\.(user|global_priv)\b"
-    rb"|drop +table +mysql\.proc\b")
+    rb"|(delete +from|update|rename +table|truncate( +table)?|alter +table|drop +table|replace( +into)?|insert( +into)?) +mysql\.(user|global_priv)\b")
+# These files may leave a server that later files cannot use, so each runs on new servers.
+DAMAGES_SERVER = re.compile(rb"(?i)drop +table +mysql\.proc\b")
 
 
 def copy_tests(home):
@@ -189,6 +190,23 @@ class Run:
         return ("different" if unknown else f"known: {why}" if why else "equal"), unknown
 
 
+def run_files(names, home, ddbnode, counts):
+    home.mkdir()
+    servers = Servers(home, ddbnode, files=True)
+    try:
+        servers.begin()
+        run = Run(home, servers)
+        for name in names:
+            file = run.tests / "main" / name
+            outcome, unknown = run.outcome(file)
+            counts[outcome] += 1
+            print(f"{file.stem}: {outcome}", file=sys.stderr, flush=True)
+            for difference in unknown[:10]:
+                print(f"{file.name}: {difference}\n", flush=True)
+    finally:
+        servers.end()
+
+
 @exit_on_failure("compatibility")
 def main():
     parser = argparse.ArgumentParser()
@@ -197,20 +215,14 @@ def main():
     parser.add_argument("--short", action="store_true")
     parser.add_argument("--only", action="append", default=[])
     options = parser.parse_args()
-    servers, counts, began = Servers(options.home, options.ddbnode, files=True), collections.Counter(), time.monotonic()
-    try:
-        servers.begin()
-        run = Run(options.home, servers)
-        for file in sorted((run.tests / "main").glob("*.test")):
-            if options.short and file.stem not in SHORT or options.only and not any(re.search(text, file.stem) for text in options.only):
-                continue
-            outcome, unknown = run.outcome(file)
-            counts[outcome] += 1
-            print(f"{file.stem}: {outcome}", file=sys.stderr, flush=True)
-            for difference in unknown[:10]:
-                print(f"{file.name}: {difference}\n", flush=True)
-    finally:
-        servers.end()
+    counts, began = collections.Counter(), time.monotonic()
+    files = [
+        file for file in sorted((TESTS / "main").glob("*.test"))
+        if (not options.short or file.stem in SHORT) and (not options.only or any(re.search(text, file.stem) for text in options.only))]
+    alone = [file.name for file in files if DAMAGES_SERVER.search(file.read_bytes())]
+    groups = [[file.name for file in files if file.name not in alone], *([name] for name in alone)]
+    for number, names in enumerate(filter(None, groups)):
+        run_files(names, options.home / str(number), options.ddbnode, counts)
     print(f"mysqltest through the master: {counts.total()} files in {time.monotonic() - began:.0f} s")
     for outcome, count in counts.most_common():
         print(f"{count:6}  {outcome}")
