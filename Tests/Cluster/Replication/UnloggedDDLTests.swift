@@ -57,7 +57,7 @@ extension ClusterTier {
         func `a master that dies before it has logged DDL is rebuilt`(sql: String, shown: String) throws {
             try run { cluster in
                 nonisolated(unsafe) let driver = try Driver(cluster.master, database: "d")
-                for sql in ["PREPARE harmless FROM 'DO 1'", "CALL swap()"] { try driver.run(sql) }
+                if sql.hasPrefix("EXECUTE") { for sql in ["PREPARE harmless FROM 'DO 1'", "CALL swap()"] { try driver.run(sql) } }
                 try replaceMaster(of: cluster, during: { _ = try? driver.run(sql) }, showing: shown)
             }
         }
@@ -131,6 +131,28 @@ extension ClusterTier {
                     try master.waitUntilServing()
                     #expect(try master.status("health").contains("may differ from its log") == isReported)
                     try master.stop()
+                }
+            }
+        }
+
+        @Test func `a routine is recorded wherever its account statement hides`() throws {
+            try Cluster.run(slaves: 0) { cluster in
+                nonisolated(unsafe) let driver = try Driver(cluster.master)
+                try driver.run("CREATE DATABASE d")
+                let bodies = [
+                    "SET @a = 1, PASSWORD FOR u = '' ": "1", "SET /* a */ PASSWORD FOR u = ''": "1", "SET # a\n PASSWORD /**/ FOR u = ''": "1",
+                    "SET @a = 1, DEFAULT ROLE NONE FOR u": "1", "SET -- a\n DEFAULT /**/ ROLE NONE FOR u": "1",
+                    "SELECT 1 FROM t WHERE password = ''": "0",
+                ]
+                let holder = try Driver(cluster.master)
+                for (body, mark) in bodies {
+                    try driver.run("CREATE OR REPLACE PROCEDURE d.p() IF GET_LOCK('held', 60) = 2 THEN \(body); ELSE DO RELEASE_LOCK('held'); END IF")
+                    try holder.run("DO GET_LOCK('held', 0)")
+                    let call = Background { try driver.run("CALL d.p()") }
+                    try waitUntil("it runs") { try cluster.master.root("SHOW PROCESSLIST").contains("User lock") }
+                    #expect(Processes.shell("cat \(cluster.master.data)/pending-ddl").output == mark, "\(body)")
+                    try holder.run("DO RELEASE_LOCK('held')")
+                    _ = try call.value()
                 }
             }
         }

@@ -66,10 +66,12 @@ extension LongTier {
                 let late = try cluster.add("slave2", ["replication": #"{"acks": 0}"#])
                 try late.launch()
                 let donor = try donor(cluster)
+                let copier = try donor.holdCopy(to: late)
                 try donor.root("INSERT INTO d.t VALUES (100000, 'direct')")
+                Glibc.kill(copier, SIGCONT)
                 try late.waitUntilServing(within: 120)
                 #expect(try late.root("SELECT COUNT(*) FROM d.t") == "6000")
-                #expect(late.logText.contains("trying the next one"))
+                #expect(late.logText.contains("which somebody wrote past its node"))
             }
         }
 

@@ -185,7 +185,10 @@ struct StatementRunner {
         let connection = lease.connection
         let facts = statement.classification.sessionFacts
         let ids = TransactionIDRecorder(scope: scope, connections: connections, lease: lease)
-        if ids.needsPreparation(before: statement) { return ids.prepare(statement) { execute($0, lease) } }
+        if ids.needsPreparation(before: statement) {
+            // If the recorder has begun a transaction, it has checked for a kill itself, because only it can roll back.
+            return ids.prepare(statement) { $0.transactionIDPlan?.step == .commit ? execute($0, lease) : executeUnlessCancelled($0, lease) }
+        }
         if facts.contains(.readsLastGTID), connection.session.lastGTID != scope.localState.lastGTID {
             // Recording the effects pins the session to this connection, so that `@@last_gtid` is correct after the session's next write.
             recordEffects(of: statement, on: connection)

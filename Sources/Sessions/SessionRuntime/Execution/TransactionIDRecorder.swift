@@ -55,6 +55,12 @@ struct TransactionIDRecorder {
             insertIDRow(plan.id) { failure in
                 if let failure = beginError.map(Failure.database) ?? failure {
                     refuseAutocommitStatement(statement, failure, plan.id)
+                } else if let error = lease.cancellation(of: statement) {
+                    lease.query(Self.rollbackSQL) { _ in
+                        outcomes.transactionEnded(on: connection)
+                        connections.pinOrReleaseConnection()
+                        statement.refuse(error)
+                    }
                 } else {
                     next(.commit)
                 }

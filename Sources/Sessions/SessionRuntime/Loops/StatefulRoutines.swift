@@ -6,10 +6,11 @@ final class StatefulRoutines {
     /// The state of interest, as a regular expression for a routine's body.
     enum State: String {
         case any = "@|get_lock|temporary|prepare|execute|transaction[[:space:]]+(isolation|read)|nextval|next[[:space:]]+value|sys`?[.]"
-        /// DDL or an account statement, or dynamic SQL that may be one.
+        /// DDL or an account statement, or dynamic SQL that may be one. `PASSWORD` and `DEFAULT ROLE` may follow a comma or a comment.
         case definitions = """
             (?<![[:alnum:]_$])((create|drop)(?![[:space:]]+temporary[[:space:]])|alter|truncate(?![[:space:]]*[(])|rename|grant|revoke\
-            |analyze|repair|optimize|set[[:space:]]+(password|default)|execute|execute_prepared_stmt|create_synonym_db)(?![[:alnum:]_$])
+            |analyze|repair|optimize|execute|execute_prepared_stmt|create_synonym_db)(?![[:alnum:]_$])\
+            |(set|,|[*]/|[#-].*)[[:space:]]*(password[[:space:]]*(=|:=|for|[/#-])|default[[:space:]]*(role|[/#-]))
             """
         /// An assignment by `SET`, `:=`, `INTO` or an output parameter.
         case userVariable = """

@@ -48,6 +48,21 @@ import Testing
         #expect(session.nowMs < 2100)
     }
 
+    @Test(arguments: [false, true]) func `a master that stops lets a slave send the statement to its successor`(isForwarded: Bool) {
+        var session = SimulatedSession(.master)
+        if isForwarded { session.machine.state.becameForwarded() }
+        session.node.isStopping = true
+        #expect(session.send(insert) == [.error(isForwarded ? .noLongerMaster : .shuttingDown)])
+    }
+
+    @Test(arguments: [false, true]) func `the row count of a recovered write is never taken from the next master`(isMasterPort: Bool) {
+        var session = SimulatedSession(.slave, isDriver: true)
+        session.machine.state.portChosen(isMasterPort: isMasterPort)
+        session.machine.state.recordRecoveredWrite(ResultEnd(affected: 3), role: .slave)
+        #expect((session.send("SELECT ROW_COUNT()").first?.error != nil) == isMasterPort)
+        #expect(session.runs.allSatisfy { $0.location != .master })
+    }
+
     @Test func `only a transaction that cannot have committed is reported as rolled back`() {
         var session = writing()
         session.fault = .lostAfterRunning
