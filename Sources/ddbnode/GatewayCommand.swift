@@ -32,6 +32,7 @@ struct GatewayCommand: ParsableCommand {
 
         @Argument(help: ArgumentHelp("The node to connect to (default: this machine's), then the ID of a key or of a token.", valueName: "node"))
         var words: [String]
+        @Flag(help: "Revoke the ID although no running gateway and no listed token has it.") var force: Bool = false
         @OptionGroup var cluster: ClusterOptions
 
         func validate() throws {
@@ -43,7 +44,7 @@ struct GatewayCommand: ParsableCommand {
 
         func run() throws {
             try cluster.run(at: try words.dropLast().first.map(parseEndpoint)) { client, terminal in
-                try TokenClient(client, terminal).revokeGatewayKey(id: words.last ?? "")
+                try TokenClient(client, terminal).revokeGatewayKey(id: words.last?.lowercased() ?? "", acceptsUnknownID: force)
                 return 0
             }
         }

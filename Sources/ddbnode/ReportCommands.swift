@@ -6,6 +6,8 @@ struct StatusCommand: ParsableCommand {
     static let configuration: CommandConfiguration = CommandConfiguration(
         commandName: "status", abstract: "Show the cluster's health and every node's state.",
         discussion: """
+            On a gateway's machine, the command shows that gateway's state.
+
             EXIT CODES:
               0  healthy
               1  degraded: writes work, but a node has a problem or none may fail

@@ -177,7 +177,7 @@ SCENARIOS: dict[str, Callable[[Operator], str]] = {
     "ddbnode settings": subcommand("settings"),
     "ddbnode verify": subcommand("verify"),
     "ddbnode token": lambda o: f"exit {o.program('token', 'create', o.master.data).returncode}, {o.command('token list')}",
-    "ddbnode gateway": lambda o: o.command("gateway revoke", f"{next(o.serial):020}"),
+    "ddbnode gateway": lambda o: o.command("gateway revoke", f"{next(o.serial):020}", "--force"),
     "ddbnode import": subcommand("import status", codes=(0, 1)),
     "ddbnode promote": subcommand("promote", "--yes", codes=(1,)),
     "ddbnode backup": Operator.backup,

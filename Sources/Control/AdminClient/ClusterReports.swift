@@ -19,6 +19,9 @@ package struct ClusterReports {
         let cluster: ClusterOverview
         // Exit code 1 says that writes work, so no failure may use it.
         do throws(CommandFailure) { cluster = try client.overview() } catch {
+            if error.code != .unavailable, let reply = try? client.request(".status"), reply["role"] == "gateway" {
+                return gatewayStatus(reply)
+            }
             throw CommandFailure(error.message, error.code == .usage ? .usage : .unavailable)
         }
         terminal.result(StatusScreen.lines(cluster), json: cluster.json)
@@ -27,6 +30,16 @@ package struct ClusterReports {
         case .warning: 1
         case .critical: 3
         }
+    }
+
+    private func gatewayStatus(_ reply: CommandConnection.Reply) -> Int32 {
+        let health: String = reply["health"] ?? ""
+        let rows: [[String?]] = reply.rows.filter { $0.count >= 2 }
+        terminal.result(
+            [health, ""] + StatusScreen.table(["NAME", "VALUE"], rows.filter { $0[0] != "health" }),
+            json: .object(
+                rows.map { ($0[0] ?? "", $0[0] == "clients" ? JSONValueTree(inferredFrom: $0[1]) : .text($0[1])) }))
+        return health.hasPrefix("All is well") ? 0 : 3
     }
 
     package func settings() throws(CommandFailure) {

@@ -58,9 +58,18 @@ package struct TokenClient {
             StatusScreen.table(["NODE", "ID", "STATE", "EXPIRES"], rows), json: .object([("tokens", .list(tokens))]))
     }
 
-    package func revokeGatewayKey(id: String) throws(CommandFailure) {
-        guard let master = try client.overview().master else {
+    /// - Parameter acceptsUnknownID: whether to go on if neither a running gateway nor a stored token has the ID.
+    package func revokeGatewayKey(id: String, acceptsUnknownID: Bool) throws(CommandFailure) {
+        let cluster: ClusterOverview = try client.overview()
+        guard let master = cluster.master else {
             throw CommandFailure("the cluster has no master, so no key can be revoked now", .unavailable)
+        }
+        if !acceptsUnknownID, !cluster.gateways.contains(where: { $0.keyID.hasPrefix(id) }),
+            try !allTokens().contains(where: { $0[1] == id })
+        {
+            throw CommandFailure(
+                "no running gateway and no token has the ID \(id), and nothing was revoked; "
+                    + "check it with ddbnode history, and give --force if it is right")
         }
         try client.run(.revokeGatewayKey(id: id), on: master.id)
         terminal.result(

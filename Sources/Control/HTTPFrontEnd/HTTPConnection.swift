@@ -70,7 +70,11 @@ final class HTTPConnection: ChannelHandler {
         guard let request else { return channel.resumeReading() }
         channel.pauseReading()
         renewDeadline()
-        requestHandler(self, request)
+        let encryption: Encryption = service.environment.sharedState.encryption
+        guard encryption.meetsTLSRequirement(channel) else {
+            return sendResponse(HTTPResponse(.forbidden, error: "this node accepts only TLS connections (tls.clients is \"require\"): use https"))
+        }
+        if encryption.isCertificateRevoked(channel.transport) { channel.close() } else { requestHandler(self, request) }
     }
 
     func sendResponse(_ response: HTTPResponse) {

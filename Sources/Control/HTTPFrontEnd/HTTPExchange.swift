@@ -3,7 +3,6 @@ import HTTPProtocol
 import Monitoring
 import NodeConfig
 import SessionRuntime
-import TLS
 import Telemetry
 
 /// Routes one HTTP request, and answers those that need no authentication.
@@ -26,12 +25,6 @@ struct HTTPExchange {
     }
 
     func routeRequest() {
-        guard service.environment.sharedState.encryption.meetsTLSRequirement(connection.channel) else {
-            return sendError(.forbidden, "this node accepts only TLS connections (tls.clients is \"require\"): use https")
-        }
-        guard !service.environment.sharedState.encryption.isCertificateRevoked(connection.channel.transport) else {
-            return connection.channel.close()
-        }
         let operating = OperatorRequest(environment: service.environment, connection: connection, request: request)
         if let route = AdminRoute(rawValue: request.path) { return ifMethodAllowed(["POST"]) { operating.perform(route) } }
         let looking = ["GET", "HEAD", "OPTIONS"]

@@ -1,5 +1,6 @@
 package import AdminClient
 import ClusterModel
+import Console
 import DataDirectory
 import Glibc
 package import JoinTokens
@@ -64,7 +65,7 @@ package struct GatewayJoiner {
             )
         }
         let starts: Bool = installation.startsService && SystemService.isAvailable
-        if starts { try SystemService.start() }
+        if starts { try start(terminal) }
         let addresses: String = [listen == "off" ? nil : listen, socketPath].compactMap(\.self).joined(
             separator: " and ")
         terminal.result(
@@ -80,17 +81,28 @@ package struct GatewayJoiner {
             ]))
     }
 
+    /// Starts the service, and waits until a master has admitted the gateway.
+    private func start(_ terminal: Terminal) throws(CommandFailure) {
+        try SystemService.start()
+        let client: ClusterClient = ClusterClient(NodeAccess(.dataDirectory(installation.dataPath)))
+        do throws(CommandFailure) {
+            try client.wait(for: "the gateway", seconds: 30, terminal) { () throws(CommandFailure) in
+                guard SystemService.isRunning else { throw CommandFailure("the service has stopped") }
+                let health: String = (try? client.request(".status"))?["health"] ?? "the gateway is starting"
+                return health.hasPrefix("All is well") ? nil : health
+            }
+        } catch {
+            throw SystemService.failure(error.message)
+        }
+    }
+
     private func check() throws(CommandFailure) {
         guard !FileIO.exists(installation.dataPath + "/" + StartFiles.state) else {
             throw CommandFailure(
                 "\(installation.dataPath) is the data directory of a node, and nothing was changed; give another with --data"
             )
         }
-        guard installation.replacesFiles || !FileIO.exists(installation.configPath) else {
-            throw CommandFailure(
-                "\(installation.configPath) exists already, and nothing was changed; replace it with --force, or give another with --config"
-            )
-        }
+        try installation.checkPaths()
         // A gateway that is to get a new key still has its port.
         guard !FileIO.exists(keyPath), let address = NodeAddress(listen), let error = LocalNetwork.bindError(address)
         else { return }

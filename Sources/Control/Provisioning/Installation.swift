@@ -82,19 +82,8 @@ package struct Installation {
                 "the data directory \(dataPath) is not empty, and nothing was changed; stop its node and empty it, or give another with --data"
             )
         }
-        guard replacesFiles || !FileIO.exists(configPath) else {
-            throw CommandFailure(
-                "\(configPath) exists already, and nothing was changed; replace it with --force, or give another with --config"
-            )
-        }
+        try checkPaths()
         try checkPorts()
-        if startsService, SystemService.isAvailable,
-            let path = [configPath, dataPath].first(where: { !SystemService.canUse($0) })
-        {
-            throw CommandFailure(
-                "the service's sandbox cannot use \(path); choose a plain path under /etc, /srv or /var/lib, or give --no-start",
-                .usage)
-        }
         guard !isWitness else { return nil }
         let programs: MariaDBPrograms = MariaDBPrograms(server: serverProgram)
         guard let version = programs.serverVersion() else {
@@ -111,6 +100,21 @@ package struct Installation {
             )
         }
         return version
+    }
+
+    func checkPaths() throws(CommandFailure) {
+        guard replacesFiles || !FileIO.exists(configPath) else {
+            throw CommandFailure(
+                "\(configPath) exists already, and nothing was changed; replace it with --force, or give another with --config"
+            )
+        }
+        if startsService, SystemService.isAvailable,
+            let path = [configPath, dataPath].first(where: { !SystemService.canUse($0) })
+        {
+            throw CommandFailure(
+                "the service's sandbox cannot use \(path); choose a plain path under /etc, /srv or /var/lib, or give --no-start",
+                .usage)
+        }
     }
 
     private func checkPorts() throws(CommandFailure) {

@@ -5,12 +5,6 @@ import SystemIO
 
 /// Questions about this machine's addresses.
 enum LocalNetwork {
-    static var hostName: String {
-        var name = [CChar](repeating: 0, count: 256)
-        gethostname(&name, name.count - 1)
-        return String(decoding: name.prefix { $0 != 0 }.map(UInt8.init(bitPattern:)), as: UTF8.self)
-    }
-
     /// Returns nil if a node could listen at the address now.
     static func bindError(_ address: NodeAddress) -> SystemError? {
         do throws(SystemError) {

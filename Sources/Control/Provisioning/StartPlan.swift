@@ -59,7 +59,7 @@ package struct StartPlan: Sendable {
         if let advertised = settings.advertisedAddress { return advertised }
         if let listen = settings.listenAddress, !listen.isWildcard { return listen }
         let candidates = settings.peers.filter { $0.port == settings.listenAddress?.port ?? $0.port }
-        let name = LocalNetwork.hostName.prefix { $0 != "." }
+        let name = ProcessEnvironment.hostName.prefix { $0 != "." }
         var found = candidates.filter { !$0.isNumeric && $0.host.prefix { $0 != "." } == name }
         // A container's name may appear in DNS only after the container has started.
         for _ in 0..<resolveSecondsMax where found.count != 1 {

@@ -90,7 +90,10 @@ package struct ClusterOverview: Equatable, Sendable {
 
     package var json: JSONValueTree {
         .object(
-            fields + [("nodes", .list(members.map { .object([("id", .number($0.id))] + $0.fields) })), ("gateways", .list(gateways.map(\.json)))])
+            fields + [
+                ("nodes", .list(members.map { .object([("id", .number($0.id))] + $0.fields) })),
+                ("gateways", .list(gateways.map { $0.json(isForOperator: true) })),
+            ])
     }
 
     package var rows: [[String?]] {

@@ -106,7 +106,8 @@ package struct ClusterSummary: Sendable {
     }
 
     /// Returns the summary as JSON, with Patroni's field names where they exist.
-    /// - Parameter isForOperator: whether to include the nodes' health messages, which may name tables, files and errors.
+    /// - Parameter isForOperator: whether to include the nodes' health messages, which may name tables, files and errors, and the gateways'
+    ///   addresses and key IDs.
     package func json(isForOperator: Bool) -> JSONValueTree {
         let verdict = healthVerdict
         return .object([
@@ -114,7 +115,7 @@ package struct ClusterSummary: Sendable {
             ("verdict", .text(verdict.explanation)),
             ("failures_tolerated", .number(masterReport?.failuresTolerated)), ("pause", .boolean(reports.contains(where: \.isFailoverPaused))),
             ("members", .list(memberIDs.map { .object(memberJSONFields($0, isForOperator)) })),
-            ("gateways", .list((masterReport?.gateways ?? []).map(\.json))),
+            ("gateways", .list((masterReport?.gateways ?? []).map { $0.json(isForOperator: isForOperator) })),
         ])
     }
 

@@ -24,10 +24,8 @@ package struct GatewayStatus: Equatable, Sendable {
         self.init(name: fields[0], address: fields[1], keyID: fields[2], version: fields[3], clientCount: clientCount)
     }
 
-    var json: JSONValueTree {
-        .object([
-            ("name", .text(name)), ("address", .text(address)), ("key", .text(keyID.isEmpty ? nil : keyID)), ("version", .text(version)),
-            ("clients", .number(clientCount)),
-        ])
+    func json(isForOperator: Bool) -> JSONValueTree {
+        let common: [(String, JSONValueTree)] = [("name", .text(name)), ("version", .text(version)), ("clients", .number(clientCount))]
+        return .object(common + (isForOperator ? [("address", .text(address)), ("key", .text(keyID.isEmpty ? nil : keyID))] : []))
     }
 }

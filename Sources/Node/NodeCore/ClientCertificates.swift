@@ -74,9 +74,7 @@ package enum ClientCertificates {
 
     /// Returns the host names and addresses by which clients may reach the node.
     private static func subjectAltNames(_ address: String) -> [String] {
-        var name = [CChar](repeating: 0, count: 256)
-        let own = gethostname(&name, name.count - 1) == 0 ? String(decoding: name.prefix { $0 != 0 }.map(UInt8.init(bitPattern:)), as: UTF8.self) : ""
-        let all = ["localhost", "127.0.0.1", "::1", NodeAddress(address)?.host ?? "", own]
+        let all = ["localhost", "127.0.0.1", "::1", NodeAddress(address)?.host ?? "", ProcessEnvironment.hostName]
         return all.indices.filter { !all[$0].isEmpty && all.firstIndex(of: all[$0]) == $0 }.map { all[$0] }
     }
 }

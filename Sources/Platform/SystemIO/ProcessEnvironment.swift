@@ -14,6 +14,12 @@ package enum ProcessEnvironment {
         return variables
     }
 
+    package static var hostName: String {
+        var name: [CChar] = [CChar](repeating: 0, count: 256)
+        gethostname(&name, name.count - 1)
+        return String(decoding: name.prefix { $0 != 0 }.map(UInt8.init(bitPattern:)), as: UTF8.self)
+    }
+
     /// The absolute path of the running program.
     package static var programPath: String {
         guard let path = realpath("/proc/self/exe", nil) else { return "/proc/self/exe" }

@@ -29,10 +29,14 @@ package struct MySQLAcceptor {
         guard node.gateway?.slot == nil, !node.isStopping, !DescriptorReserve.isReserved(descriptor) else {
             return serve(descriptor, onMasterPort: true)
         }
-        guard node.hasServedClients, EventLoop.nowMs() < deadlineMs else {
+        guard node.hasServedClients, EventLoop.nowMs() < deadlineMs, service.waitingConnectionCount < node.settings.limits.connectionsMax else {
             return rejectConnection(Channel(service.environment.loop, descriptor), .noMasterForLogin(node.noMasterReason))
         }
-        service.environment.loop.after(milliseconds: Self.admissionPollMs) { serveOnceAdmitted(descriptor, untilMs: deadlineMs) }
+        service.waitingConnectionCount += 1
+        service.environment.loop.after(milliseconds: Self.admissionPollMs) {
+            service.waitingConnectionCount -= 1
+            serveOnceAdmitted(descriptor, untilMs: deadlineMs)
+        }
     }
 
     private func serve(_ descriptor: Int32, onMasterPort: Bool) {

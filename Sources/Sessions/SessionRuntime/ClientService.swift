@@ -21,6 +21,8 @@ package final class ClientService {
     package let unidentifiedConnections: PreAuthConnectionLimiter
     /// HTTP connections have their own limit and take no client slot.
     package let httpConnections: PreAuthConnectionLimiter
+    /// On a gateway: the number of connections that wait for its first master, and have no session yet.
+    package var waitingConnectionCount: Int = 0
     private var isReclaimScheduled = false
     private var onAllSessionsEnded: (() -> Void)?
 

@@ -171,6 +171,7 @@ package final class ClientSession: IterationEndWork {
 
     private func check(_ login: RelayedLogin) {
         guard gateway != nil, let slaveReplies else { return answer(ReplyError(.badRequest, "only a gateway may send this request")) }
+        guard !identity.isLoginOverdue else { return disconnect(with: .loginTimedOut) }
         guard environment.settings.authentication == .accounts else {
             return answer(login.answer?.isEmpty == false ? .unexpectedPassword : nil, or: [])
         }
@@ -310,6 +311,8 @@ package final class ClientSession: IterationEndWork {
 
     private func perform(_ request: ClientRequest) {
         switch request {
+        case .statement where environment.conditions.isGateway && !isDriver:
+            answer(ReplyError(.adminRefused, "a gateway runs SQL only for the clients of its MySQL port and socket"))
         case .statement(let sql, let form):
             identity.maySendRequests ? statementDriver.run(sql, form, number: pipeline.lastBegunNumber) : answer(.authRequired)
         case .command(let command):
@@ -323,7 +326,7 @@ package final class ClientSession: IterationEndWork {
             guard scope.state.isForwarded else { return answer(ReplyError(.badRequest, "only another node may send this request")) }
             guard forwarded.id.gatewaySlot == gateway?.slot else { return answer(ReplyError(.badRequest, "this session's ID is not the sender's")) }
             scope.forwardedIdentity = forwarded
-            scope.state.portChosen(isMasterPort: forwarded.isBoundToMaster)
+            scope.state.portChosen(isMasterPort: forwarded.isBoundToMaster || gateway != nil)
             scope.localState.insertIDReported(forwarded.lastInsertID)
             if forwarded.mayHaveLostSequenceValues {
                 scope.localState.sequenceValues.recordPossibleDraw(at: .anotherNode)

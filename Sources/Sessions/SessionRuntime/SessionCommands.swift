@@ -139,7 +139,7 @@ extension Command {
 
     fileprivate var isAllowedOnGateway: Bool {
         switch self {
-        case .ping, .quit, .reset, .consistency, .id, .outcome, .admin(.status): true
+        case .ping, .quit, .reset, .format, .consistency, .id, .outcome, .admin(.status): true
         default: false
         }
     }

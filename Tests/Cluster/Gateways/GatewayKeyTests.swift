@@ -16,8 +16,8 @@ extension ClusterTier {
             }
 
             func startNode() throws { try machines.start("node", [], ["--config", "node.json"]) }
-            func startGateway() throws {
-                try machines.start("gateway", ["DDBNODE_FAILOVER_CLIENT_WAIT_MS=3000"], ["--config", "gateway.json"])
+            func startGateway(_ environment: [String] = []) throws {
+                try machines.start("gateway", ["DDBNODE_FAILOVER_CLIENT_WAIT_MS=3000"] + environment, ["--config", "gateway.json"])
                 try waitUntil("the gateway listens") { (try? Client(port: port)) != nil }
             }
 
@@ -60,7 +60,8 @@ extension ClusterTier {
                 }
                 let stranger = try Client(port: setup.nodePort)
                 try stranger.refused("AUTH", ".gateway-link 1")
-                machines.expect("grep -rlF \"$(cat secret)\" gateway gateway.json; echo $?", exitsWith: 0, saying: "1")
+                #expect(machines.shell("grep -qF \"$(cat secret)\" secret && test -s secret").code == 0)
+                #expect(machines.shell("grep -rqF \"$(cat secret)\" gateway gateway.json gateway.log").code == 1)
                 machines.expect("ddbnode join \(setup.token) --listen 127.0.0.1:\(Ports.next())", exitsWith: 2, saying: "admits only gateways")
                 let nodeToken = "$(ddbnode token create node/ | grep -o 'ddb1:[^ ]*')"
                 machines.expect("ddbnode gateway key \(nodeToken)", exitsWith: 2, saying: "must not have")
@@ -105,6 +106,29 @@ extension ClusterTier {
             }
         }
 
+        @Test func `it serves TLS clients, ed25519 accounts, probes and metrics`() throws {
+            try run { setup in
+                let (machines, http) = (setup.machines, Ports.next())
+                machines.kill("gateway")
+                try setup.startGateway(["DDBNODE_HTTP_LISTEN=127.0.0.1:\(http)", "DDBNODE_TLS_CLIENTS=require"])
+                let curl = "curl -sk --noproxy '*' -w '%{http_code}'"
+                try waitUntil("it is ready") { machines.shell("\(curl) https://127.0.0.1:\(http)/readiness").output.hasSuffix("200") }
+                machines.expect("\(curl) http://127.0.0.1:\(http)/metrics", exitsWith: 0, saying: "403")
+                let client = "mariadb --no-defaults -N -h127.0.0.1 -P\(setup.port)"
+                machines.expect("\(client) --skip-ssl -uadmin '-pthe password' -e 'DO 1'", exitsWith: 1, saying: "ERROR")
+                let account = "INSTALL SONAME 'auth_ed25519'; CREATE USER eddy IDENTIFIED VIA ed25519 USING PASSWORD('e')"
+                try machines.succeed("mariadb --no-defaults -S node/mariadb.sock -e \"\(account)\"")
+                machines.expect("\(client) --ssl -ueddy -pe -e 'SELECT CURRENT_USER()'", exitsWith: 0, saying: "eddy@%")
+                machines.expect("\(client) --ssl -ueddy -pwrong -e 'DO 1'", exitsWith: 1, saying: "1045")
+                let metrics = try machines.succeed("\(curl) https://127.0.0.1:\(http)/metrics")
+                #expect(metrics.contains("\nddbnode_gateway_ready 1\n") && metrics.contains("\nddbnode_gateway_nodes_reachable 1\n"))
+                #expect(metrics.contains(/ddbnode_statements_forwarded_total\{.*\} [1-9]/))
+                machines.kill("node")
+                try waitUntil("it is not ready") { machines.shell("\(curl) https://127.0.0.1:\(http)/readiness").output.hasSuffix("503") }
+                machines.expect("\(curl) https://127.0.0.1:\(http)/liveness", exitsWith: 0, saying: "200")
+            }
+        }
+
         @Test func `a key outlives a change of the secret, but not its revocation`() throws {
             try run { setup in
                 let machines = setup.machines
@@ -119,8 +143,13 @@ extension ClusterTier {
                 machines.kill("gateway")
                 try setup.startGateway()
                 let admin = try waitFor("it serves") { try? setup.connect() }
-                try machines.succeed("ddbnode gateway revoke node/ \(id)")
+                machines.expect("ddbnode status gateway/", exitsWith: 0, saying: "forwards to the master")
+                machines.expect("ddbnode console gateway/ -e 'SELECT 1'", exitsWith: 1, saying: "only for the clients of its MySQL port")
+                machines.expect("ddbnode gateway revoke node/ \(id.prefix(12))00000000", exitsWith: 1, saying: "nothing was revoked")
+                try machines.succeed("ddbnode gateway revoke node/ \(id.prefix(12))00000000 --force")
+                try machines.succeed("ddbnode gateway revoke node/ \(id.uppercased())")
                 try waitUntil("the gateway knows") { machines.log("gateway").contains("was revoked") }
+                machines.expect("ddbnode status gateway/", exitsWith: 3, saying: "was revoked")
                 #expect(try admin.refused(1205, "DO 1").contains("was revoked"))
                 for name in ["gateway", "node"] { machines.kill(name) }
                 try setup.startNode()

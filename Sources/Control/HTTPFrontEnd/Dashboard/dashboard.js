@@ -76,7 +76,7 @@ function showCluster() {
   show("nodes", cluster.members.map(card));
   byID("gateway-section").style.display = cluster.gateways.length ? "block" : "none";
   show("gateways", cluster.gateways.map(gateway =>
-    make("p", {}, make("b", {}, gateway.name), ` at ${gateway.address}: ${gateway.clients} clients, version ${gateway.version}`)));
+    make("p", {}, make("b", {}, gateway.name), `${gateway.address ? ` at ${gateway.address}` : ""}: ${gateway.clients} clients, version ${gateway.version}`)));
   const last = events.findLast(isChange), ago = last && Math.max(1000, Date.now() - Date.parse(last.time));
   show("change", last && `Earlier, at ${clock(last.time)} (${duration(ago - ago % 1000)} ago): ${last.event} to node ${last.details.to}, ` +
     `${duration(+last.details.without_writes_ms)} without writes, since ${last.details.why?.split(":")[0]}.`);

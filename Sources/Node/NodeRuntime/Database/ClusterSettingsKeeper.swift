@@ -116,9 +116,12 @@ import StatementGate
 
     /// Calls `done` with nil if they cannot be read.
     func readRevokedKeys(_ done: @escaping @LoopActor (Set<String>?) -> Void) {
-        enqueue(else: { done(nil) }) { admin, finish in
-            admin.readRevokedKeys { result in
+        enqueue(else: { done(nil) }) { [self] admin, finish in
+            admin.readRevokedKeys { [log = context.log] result in
                 finish()
+                if let error = result.failure, !error.lostConnection {
+                    log.warning("no gateway is admitted, because the revoked keys can't be read", ["error": error.messageText])
+                }
                 done(try? result.get())
             }
         }

@@ -14,6 +14,7 @@ import SessionRuntime
 import StatementGate
 import SystemIO
 import TLS
+import TextFrontEnd
 
 /// A running gateway. It follows the cluster over a link to every member, and tells its sessions where the master is.
 @LoopActor final class Gateway {
@@ -76,11 +77,9 @@ import TLS
     }
 
     private var report: GatewayMessage.Report {
-        var system: utsname = utsname()
-        uname(&system)
-        let name: String = withUnsafeBytes(of: system.nodename) { String(decoding: $0.prefix { $0 != 0 }, as: UTF8.self) }
-        return GatewayMessage.Report(
-            instance: own.instance, name: name, version: DDBVersion.text, slot: own.slot, clientCount: clients.sharedState.slots.clientCount)
+        GatewayMessage.Report(
+            instance: own.instance, name: ProcessEnvironment.hostName, version: DDBVersion.text, slot: own.slot,
+            clientCount: clients.sharedState.slots.clientCount)
     }
 
     func start() {
@@ -218,7 +217,7 @@ import TLS
 }
 
 /// The master answers every statement, so a gateway's sessions ask for none of the facts of a database.
-extension Gateway: SessionDelegate, AdminHandler {
+extension Gateway: SessionDelegate, AdminHandler, PeerConnectionHandler {
     private static let noDatabase: ReplyError = ReplyError(.adminRefused, "a gateway has no database; connect to a node")
 
     func publishFacts() { clients.publishNow() }
@@ -232,6 +231,9 @@ extension Gateway: SessionDelegate, AdminHandler {
     func perform(_ kill: SessionKill, done: @escaping @LoopActor @Sendable (SessionKill.Outcome) -> Void) { done(.unknown) }
     func listProcesses(_ done: @escaping @LoopActor @Sendable ([[String?]]) -> Void) { done([]) }
     func cancel(client: UInt64) {}
+    func acceptReplicationLink(_ connection: Connection, version: Int, rest: [UInt8]) { close(connection.descriptor) }
+    func acceptPeerConnection(_ connection: Connection, version: Int, rest: [UInt8]) { close(connection.descriptor) }
+    func acceptGatewayLink(_ connection: Connection, version: Int, rest: [UInt8]) { close(connection.descriptor) }
 
     func perform(_ command: AdminCommand, for sender: AdminSender, done: @escaping Done) {
         guard command == .status else { return done(.failure(Self.noDatabase)) }

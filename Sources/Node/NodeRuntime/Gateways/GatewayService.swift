@@ -37,6 +37,7 @@ import Telemetry
     private static let tickMs: Int = 20
     private static let heartbeatsPerElectionTimeout: Int = 5
     private static let silenceMsMax: Int = 5 * MasterLocator.reportIntervalMs
+    private static let retryMs: Int = 200
     private static let killTimeoutMs: Int = 2000
 
     private unowned let node: any NodeServices
@@ -180,8 +181,8 @@ import Telemetry
         guard node.roles.isMaster, database.isServing, !isFirstStartPending(), revoked?.roleChangeCount != count, !isReadingRevoked else { return }
         isReadingRevoked = true
         database.clusterSettings.readRevokedKeys { [self] ids in
+            guard let ids else { return _ = context.loop.after(milliseconds: Self.retryMs) { [self] in isReadingRevoked = false } }
             isReadingRevoked = false
-            guard let ids else { return }
             revoked = (ids, count)
             endSessions(of: leases.revoke(ids))
         }

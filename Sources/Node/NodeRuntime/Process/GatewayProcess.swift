@@ -11,14 +11,10 @@ import NodeLogging
 import SessionRuntime
 import SystemIO
 import TLS
+import TextFrontEnd
 
 /// The process that hosts a gateway. It owns the listeners, handles signals and exits.
 @LoopActor final class GatewayProcess {
-    private struct Problem: Error, CustomStringConvertible {
-        let description: String
-        var code: Int32 = 1
-    }
-
     private static var current: GatewayProcess?
     private static let drainPollMs: Int = 50
     /// While the gateway drains, a session without a transaction is closed after this time without a request.
@@ -29,6 +25,7 @@ import TLS
     private let directory: String
     private let gateway: Gateway
     private let mysql: ProtocolListeners, http: ProtocolListeners
+    private var operatorListener: Listener?
     private let signals: Signals = Signals()
     private let readSettings: (@Sendable () -> Result<NodeSettings, ConfigProblems>)?
 
@@ -38,7 +35,7 @@ import TLS
             try current?.run()
         } catch {
             LogWriter.standardError.write("ddbnode: \(error)\n")
-            flushLogAndExit((error as? Problem)?.code ?? 1)
+            flushLogsAndExit((error as? StartProblem)?.code ?? ExitCode.failed)
         }
     }
 
@@ -49,7 +46,11 @@ import TLS
         let port: UInt16 = if case .addresses(let addresses) = settings.mysql.listenMode { addresses.first?.port ?? 0 } else { 0 }
         directory = settings.dataDirectory ?? "./ddbnode-data/gateway-\(port)"
         do throws(SystemError) { try FileIO.createDirectories(directory, mode: 0o700) } catch {
-            throw Problem(description: "the data directory \(directory) can't be created: \(error.reason); choose another with --data")
+            throw StartProblem(
+                explanation: "the data directory \(directory) can't be created: \(error.reason); choose another with --data", code: ExitCode.failed)
+        }
+        guard !FileIO.exists(directory + "/" + StartFiles.state) else {
+            throw StartProblem(explanation: "\(directory) is the data directory of a node; choose another with --data", code: ExitCode.usage)
         }
         gateway = Gateway(loop, try ClientThreads(settings), settings, directory: directory, instance: try Digests.randomHex(16), log: log)
         mysql = ProtocolListeners(.mysql, loop, log, gateway.clients)
@@ -63,27 +64,42 @@ import TLS
         http.serveHTTP = { [meters = gateway.clients.meters.map(\.meter)] (service, bound) throws(SystemError) in
             try GatewayRoutes(service, meters: meters).listen(bound)
         }
+        http.onHTTPFailure = { _ in flushLogsAndExit(ExitCode.failed) }
         let problem: String? =
             mysql.open(settings.mysql.listenMode, socket: settings.mysql.socketPath, besides: 0)
             ?? http.open(settings.http.listenMode, besides: mysql.addresses.first?.port ?? GatewaySettings.defaultAddress.port)
-        if let problem { throw Problem(description: problem) }
+        if let problem { throw StartProblem(explanation: problem, code: ExitCode.failed) }
         gateway.endpoints = mysql.endpoints
         gateway.clients.publishNow()
+        listenForOperators()
         for number in [SIGTERM, SIGINT] { signals.addHandler(number) { [unowned self] in stop() } }
         signals.addHandler(SIGHUP) { [unowned self] in reload() }
         gateway.start()
         reportAlive()
     }
 
+    private func listenForOperators() {
+        do throws(SystemError) {
+            operatorListener = try Listener(loop, folder: directory, name: NodeEndpoint.socketName) { [gateway] descriptor in
+                gateway.clients.postToOperatorLoop { TextAcceptor($0, gateway).acceptOperator(descriptor) }
+            } exhausted: { [gateway] _ in
+                gateway.clients.reportShortage(of: .descriptors)
+            }
+        } catch {
+            log.warning("ddbnode status cannot reach this gateway", ["data": directory, "why": "\(error)"])
+        }
+    }
+
     /// If this throws, the previous keys and certificate stay in use.
-    private func loadCredentials(_ settings: NodeSettings) throws(Problem) {
+    private func loadCredentials(_ settings: NodeSettings) throws(StartProblem) {
         let texts: [Substring] = String(decoding: settings.gateway.key?.bytes ?? [], as: UTF8.self).split(whereSeparator: \.isWhitespace)
         let keys: [GatewayKey] = texts.compactMap { GatewayKey(text: $0) }
         guard keys.count == texts.count, !keys.isEmpty || gateway.keys.isEmpty else {
-            throw Problem(description: "gateway.key is missing, or is not a gateway's key; ddbnode join --gateway fetches one", code: 2)
+            throw StartProblem(
+                explanation: "gateway.key is missing, or is not a gateway's key; ddbnode join --gateway fetches one", code: ExitCode.usage)
         }
         do { try gateway.encryption.setClientTLS(try ClientCertificates.load(settings.tls, in: directory, address: "")) } catch {
-            throw Problem(description: "\(error)", code: 2)
+            throw StartProblem(explanation: "\(error)", code: ExitCode.usage)
         }
         if gateway.keys.isEmpty || settings.gateway != gateway.settings.gateway { gateway.keys = keys }
     }
@@ -113,11 +129,12 @@ import TLS
     // MARK: Stopping
 
     private func stop() {
-        guard !gateway.own.isDraining else { Self.flushLogAndExit(1) }
+        guard !gateway.own.isDraining else { flushLogsAndExit(ExitCode.failed) }
         ServiceNotifier.reportStopping()
         log.notice("stopping", ["clients": "\(gateway.clients.sharedState.slots.clientCount)"])
         gateway.own.isDraining = true
         mysql.close()
+        operatorListener?.close()
         drain(untilMs: EventLoop.nowMs() + gateway.settings.shutdown.drainTimeoutMs)
     }
 
@@ -127,15 +144,10 @@ import TLS
             gateway.isStopping = true
             return gateway.clients.drain { [log] in
                 log.notice("stopped")
-                Self.flushLogAndExit(0)
+                flushLogsAndExit(ExitCode.stopped)
             }
         }
         gateway.clients.broadcast { [idleMs = Self.drainIdleMs] in $0.closeSessions(idleForMs: idleMs) }
         loop.after(milliseconds: Self.drainPollMs) { [self] in drain(untilMs: deadlineMs) }
-    }
-
-    private static func flushLogAndExit(_ code: Int32) -> Never {
-        LogWriter.standardError.flush()
-        exit(code)
     }
 }

@@ -17,12 +17,6 @@ import StatementGate
 import SystemIO
 import TextFrontEnd
 
-private enum ExitCode {
-    static let stopped: Int32 = 0
-    static let failed: Int32 = 1
-    static let usage: Int32 = 2
-}
-
 /// Runs a node until it is stopped, then exits the process.
 ///
 /// `reload` rereads the settings, and is nil without a configuration file. `interrupted` is called on Ctrl-C, and returns true if it has
@@ -98,11 +92,6 @@ package func runNode(
             LogWriter.standardError.write("ddbnode: \(explanation)\n")
             flushLogsAndExit((error as? StartProblem)?.code ?? ExitCode.failed)
         }
-    }
-
-    private struct StartProblem: Error {
-        let explanation: String
-        let code: Int32
     }
 
     /// Gives the listener's callbacks access to the node, which is created after the listener.
@@ -314,7 +303,7 @@ package func runNode(
         if node.context.isStopping {
             // A second stop request exits immediately. The database dies with this process and recovers at its next start.
             log.warning("stopped at once", ["signal": why])
-            Self.flushLogsAndExit(ExitCode.failed)
+            flushLogsAndExit(ExitCode.failed)
         }
         if !thenStarts { ServiceNotifier.reportStopping() }
         listener.close()
@@ -324,15 +313,8 @@ package func runNode(
         node.stop(because: why) { [self] in
             log.notice("stopped")
             if isRestarting { Restart.scheduleAtExit(adding: samePortArguments) }
-            Self.flushLogsAndExit(exitCode)
+            flushLogsAndExit(exitCode)
         }
-    }
-
-    private static func flushLogsAndExit(_ code: Int32) -> Never {
-        LogWriter.standardError.flush()
-        AuditLog.shared.flush()
-        AuditLog.slowQueryLog.flush()
-        exit(code)
     }
 
     private func reload(by cause: String) throws(ReplyError) -> AdminResult {

@@ -23,7 +23,7 @@ package enum GatewayMessage: Equatable, Sendable {
         }
     }
 
-    /// A node sends this whenever it changes, and at least four times in an election timeout while it is master.
+    /// A node sends this whenever it changes, and at least five times in an election timeout while it is master.
     package struct Heartbeat: Equatable, Sendable {
         package var epoch: UInt64
         /// Whether the node knows the master of that epoch.
