@@ -11,6 +11,7 @@ package struct LocalState {
         fileprivate var hasWritten = false
         /// With autocommit off, a savepoint exists before the server reports a transaction.
         fileprivate var hasEarlySavepoint: Bool = false
+        fileprivate var xaTransaction: XATransaction = XATransaction()
         fileprivate var transactionWrites: TransactionWrites = []
         fileprivate var resources = HeldResources()
 
@@ -123,6 +124,11 @@ package struct LocalState {
         return isHiddenChange && restoresItself
     }
 
+    /// Call this for a statement that has succeeded without a result set. `XA RECOVER` has one, and says nothing about the session.
+    package mutating func recordSuccessWithoutRows(_ kind: Classification, hasGTID: Bool) {
+        connection.xaTransaction.statementSucceeded(kind, hasGTID: hasGTID)
+    }
+
     /// Call after `recordExecution`. A failed LOCK TABLES has released the earlier locks, unless it failed to parse (error 1064).
     package mutating func recordFailure(_ kind: Classification, errorNumber: UInt32, pinsBefore: PinReasons) {
         preparedStatements.recordFailure(kind)
@@ -168,7 +174,8 @@ package struct LocalState {
     /// Updates the pins from the connection's status after a statement.
     package mutating func recordServerStatus(inTransaction: Bool, autocommit: Bool, hasCursors: Bool, writes: TransactionWrites) {
         if inTransaction || autocommit { connection.hasEarlySavepoint = false }
-        let inTransaction = inTransaction || connection.hasEarlySavepoint
+        connection.xaTransaction.serverReported(inTransaction: inTransaction, wasInTransaction: self.inTransaction)
+        let inTransaction = inTransaction || connection.hasEarlySavepoint || connection.xaTransaction.isOpen
         if self.inTransaction, !inTransaction { nextTransactionEnded() }
         connection.pins.subtract([.transaction, .autocommitOff, .cursors])
         if inTransaction { connection.pins.insert(.transaction) } else { connection.transactionFeatures = [] }

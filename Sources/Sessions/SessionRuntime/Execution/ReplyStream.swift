@@ -24,6 +24,7 @@ final class ReplyStream: ResultSink {
     /// The GTID of the last commit that a result reported.
     var gtid: GTID?
     private(set) var changedSession = false
+    private(set) var hasResultSet: Bool = false
     /// Whether an `InsertIDProbe` has read the session's LAST_INSERT_ID() after the statement.
     var hasProbedInsertID: Bool = false
     /// Whether the reply's first value is 1. It is tracked only for a statement that takes or releases a named lock.
@@ -68,6 +69,7 @@ final class ReplyStream: ResultSink {
     var isFull: Bool { !discardsResults && replies.isFull }
 
     func columns(_ columns: [ColumnDefinition]) {
+        hasResultSet = true
         guard !discardsResults else { return }
         if let pendingResultEnd { send(pendingResultEnd, more: true) }
         hasSentToClient = true

@@ -415,6 +415,9 @@ struct StatementRunner {
         executor.sharedReads.recordReadSpeed(from: statement, stream, result)
         recordEffects(of: statement, on: connection)
         if scope.localState.recordSuccess(statement.classification, changedSession: stream.changedSession) { connection.residue.needsReset = true }
+        if statement.statement.form.executesStatement, !stream.hasResultSet {
+            scope.localState.recordSuccessWithoutRows(statement.classification, hasGTID: stream.gtid != nil)
+        }
         releasePins(after: statement, stream, lease, succeeded: true)
         if facts.contains(.setsReadWriteMode) { connections.makeReadOnlyOnSlave(connection) }
         // ROW_COUNT() after a write is rare, and the direct path after a transaction is optional.
