@@ -28,7 +28,7 @@ OWN_SERVER = re.compile(
     rb"|include/(have_debug|have_debug_sync|big_test|master-slave)\.inc"
     rb"|(delete +from|update|rename +table|truncate( +table)?|alter +table|drop +table|replace( +into)?|insert( +into)?) +mysql\.(user|global_priv)\b")
 # These files may leave a server that later files cannot use, so each runs on new servers.
-DAMAGES_SERVER = re.compile(rb"(?i)drop +table +mysql\.proc\b")
+DAMAGES_SERVER = re.compile(rb"(?i)(create|drop|rename) +table +mysql\.|xa +prepare")
 
 
 def copy_tests(home):
@@ -114,7 +114,7 @@ class Place:
             return None
         # Why it ended, without what client programs say in between.
         text = (output + errors[errors.rfind(b"mysqltest: "):]).decode("utf-8", "backslashreplace")
-        text = re.sub(rf"\b{self.port}\b", "PORT", text.replace(str(self.folder), "VARDIR").replace(self.data, "DATADIR/"))
+        text = re.sub(rf"(?<!MDEV-)\b{self.port}\b", "PORT", text.replace(str(self.folder), "VARDIR").replace(self.data, "DATADIR/"))
         return f"{text}\nexit code {process.returncode}\n"
 
 
