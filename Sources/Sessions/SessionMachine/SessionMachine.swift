@@ -122,7 +122,7 @@ package struct SessionMachine {
         beginRequest(sql, form, number: number, options, receivedAtMs: context.nowMs, context.node)
         request.hasLocalCursor = hasLocalCursor
         if form.executesStatement { request.transactionID = state.transactionIDs.takeNextID() ?? options.outcomeID }
-        if !context.node.delaysNewWrites { state.isHeldForSwitchover = false }
+        if !context.node.delaysNewWrites { (state.isHeldForSwitchover, state.isLockGraceOver) = (false, false) }
         return attemptStatement(context)
     }
 

@@ -30,6 +30,7 @@ struct StatementRouter {
 
     private let localPins: PinReasons
     private let hasWrittenLocally, isForwarded, lastRanOnMaster, isHeldForSwitchover: Bool
+    private let hasWorkToFinish: Bool
     private let isPinnedToMaster, isBoundToMaster, mayHaveLastValuesOnMaster, canRecordSetting, hasLocalCounts: Bool
     private let snapshotPlacement: SessionState.SnapshotPlacement
     private let settings: SessionSettings
@@ -42,6 +43,7 @@ struct StatementRouter {
         isForwarded = session.isForwarded
         lastRanOnMaster = session.lastRanOnMaster
         isHeldForSwitchover = session.isHeldForSwitchover
+        hasWorkToFinish = localPins.contains(.transaction) || localPins.contains(.advisoryLocks) && !session.isLockGraceOver
         isPinnedToMaster = session.forwarding.session.isPinnedToMaster
         mayHaveLastValuesOnMaster = session.forwarding.session.mayHaveLastValues
         isBoundToMaster = session.isBoundToMaster
@@ -63,7 +65,7 @@ struct StatementRouter {
     private func routeOnMaster(_ statement: Statement) -> Route {
         let kind = statement.classification
         if isPinnedToMaster { return .lostWithFormerMaster }
-        if context.node.delaysNewWrites, isHeldForSwitchover || !localPins.contains(.transaction) && kind.writesOrControlsTransaction {
+        if context.node.delaysNewWrites, isHeldForSwitchover || !hasWorkToFinish && kind.writesOrControlsTransaction {
             return .afterSwitchover
         }
         if let error = context.node.writeRefusal {

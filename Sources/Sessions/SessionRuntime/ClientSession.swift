@@ -430,7 +430,8 @@ package final class ClientSession: IterationEndWork {
         guard isActive || holdsNamedLocks else { return nil }
         let work = ActiveWork(connectionID: connection.currentConnection?.connectionID ?? 0, isReplayable: isReplayable)
         // The holder of a named lock gets that time to release it, and is then disconnected before the new master can grant it again.
-        if !isActive, let beganMs = environment.switchoverBeganAtMs, EventLoop.nowMs() - beganMs >= idleMs { namedLocksLost() }
+        guard let beganMs = environment.switchoverBeganAtMs, EventLoop.nowMs() - beganMs >= idleMs else { return work }
+        if isActive { scope.state.endLockGrace() } else { namedLocksLost() }
         return work
     }
 

@@ -1,4 +1,5 @@
 import ClusterHarness
+import Synchronization
 import Testing
 
 extension LongTier {
@@ -185,6 +186,29 @@ extension LongTier {
                 #expect(try holder.run("SELECT GET_LOCK('last', 0)") == ["1"])
                 cluster.slave(1).kill()
                 try requireDisconnected([holder], locks: ["last"])
+            }
+        }
+
+        @Test func `a client that writes under a named lock, and releases it in time, notices no switchover`() throws {
+            try Cluster.runWithSchema(["CREATE TABLE t (id INT AUTO_INCREMENT PRIMARY KEY)"]) { cluster in
+                nonisolated(unsafe) let driver = try Driver(cluster.slave(2), database: "d")
+                let isEnding = Mutex(false)
+                let worker = Background {
+                    var count = 0
+                    while count < 100_000, !isEnding.withLock({ $0 }) {
+                        for sql in ["SELECT GET_LOCK('job', 0)", "INSERT INTO t VALUES ()", "SELECT RELEASE_LOCK('job')"] { try driver.run(sql) }
+                        count += 1
+                    }
+                    return count
+                }
+                for target in [cluster.slave(1), cluster.master, cluster.slave(1)] {
+                    let before = try cluster.slave(2).root("SELECT COUNT(*) FROM d.t")
+                    try waitUntil("it writes") { try cluster.slave(2).root("SELECT COUNT(*) FROM d.t") != before }
+                    try cluster.switchOver(to: target)
+                }
+                isEnding.withLock { $0 = true }
+                let count = try worker.value()
+                #expect(try driver.run("SELECT COUNT(*) FROM t") == ["\(count)"])
             }
         }
 

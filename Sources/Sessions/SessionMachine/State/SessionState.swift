@@ -51,6 +51,8 @@ package struct SessionState {
     package internal(set) var isBoundToMaster = false
     /// Whether the session's transaction waits for the current switchover, after which it is replayed.
     package internal(set) var isHeldForSwitchover = false
+    /// Until a switchover ends this time, the holder of a named lock may begin writes, so that it can finish its work and release the lock.
+    package internal(set) var isLockGraceOver: Bool = false
     /// The time and the random seed that the master gave to the last statement.
     package internal(set) var lastPinnedValues = PinnedValues()
     /// On the master: the settings that a forwarded session has made and not yet reported to its slave.
@@ -90,6 +92,7 @@ package struct SessionState {
     package mutating func defaultSQLModeChanged(from previous: String) { if loginOptions.sqlMode == nil { loginOptions.sqlMode = previous } }
 
     package mutating func holdForSwitchover() { isHeldForSwitchover = true }
+    package mutating func endLockGrace() { isLockGraceOver = true }
     package mutating func releaseSwitchoverHold() { isHeldForSwitchover = false }
     package mutating func statementSubmitted() { lastPinnedValues = PinnedValues() }
     package mutating func valuesPinned(_ values: PinnedValues) { lastPinnedValues = values }
