@@ -29,7 +29,7 @@ final class Campaign {
         let cluster = try Cluster(
             in: work, ddbnode: ddbnode, electionTimeoutMs: failsOver ? command.electionTimeoutMs : nil, wantsNamespaces: !command.loopback)
         self.cluster = cluster
-        load = Load(on: cluster.nodes)
+        load = Load(on: cluster.nodes, gateways: cluster.gateways.processes)
         var options = NemesisPlan.Options(seed: summary.seed, rounds: command.short ? min(command.rounds, NemesisPlan.shortRounds) : command.rounds)
         options.isShort = command.short
         options.electionTimeoutMs = command.electionTimeoutMs
@@ -58,6 +58,7 @@ final class Campaign {
         }
         let history = load.history.withLock { $0 }
         summary.counts = history.counts
+        summary.gatewayWrites = history.writes.count { $0.node > cluster.nodes.count && $0.outcome == .acknowledged }
         summary.reads = history.reads
         summary.epochs = history.masters.count
         summary.violations = history.violations

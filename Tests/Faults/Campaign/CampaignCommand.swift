@@ -16,7 +16,7 @@ struct CampaignCommand: ParsableCommand {
     @Option(help: "The ddbnode to start.") var ddbnode: String
     @Option(help: "How many faults, 1 to 100000.") var rounds = 20
     @Option(help: "Chooses the faults; without it any.") var seed: UInt64?
-    @Flag(help: "Nine rounds, one of each main kind.") var short = false
+    @Flag(help: "Ten rounds, one of each main kind.") var short = false
     @Option(help: "Put data and logs here and leave them; the directory must not exist or be empty.") var keep: String?
     @Option(help: ArgumentHelp("Only faults of this kind or name, such as pause or kill-node/master; may be given again.", valueName: "fault"))
     var only: [String] = []

@@ -11,6 +11,7 @@ final class Cluster {
     static let wellWords = "All is well"
 
     let nodes: [NodeProcess]
+    let gateways: Gateways
     let network: Network
     /// Under the last node; nil where none could be mounted.
     let smallDisk: SmallDisk?
@@ -32,7 +33,7 @@ final class Cluster {
         self.work = work
         self.electionTimeoutMs = electionTimeoutMs
         commandLog = work + "/commands.log"
-        let network = try Network(nodes: 3, wantsNamespaces: wantsNamespaces, log: commandLog)
+        let network = try Network(nodes: 3 + Gateways.count, wantsNamespaces: wantsNamespaces, log: commandLog)
         self.network = network
         var clock: WallClock?
         do throws(Failure) {
@@ -47,6 +48,7 @@ final class Cluster {
                 let command = network.command(of: number) + (number == 2 ? clock?.command ?? [] : [])
                 return try NodeProcess(number, at: network.address(of: number), in: work, ddbnode: ddbnode, through: command)
             }
+            gateways = try Gateways(after: 3, network, in: work, ddbnode: ddbnode)
         } catch {
             network.remove()
             throw error
@@ -68,7 +70,8 @@ final class Cluster {
 
     var whyNot: [Lack] {
         let lacks: [([Fault.Kind], String?)] = [
-            ([.partition, .partitionOut, .partitionIn, .cutLinks], network.whyWhole), ([.slowLink], network.whyFast), ([.fullDisk], whyNoSmallDisk),
+            ([.partition, .partitionOut, .partitionIn, .cutLinks, .partitionGateway], network.whyWhole), ([.slowLink], network.whyFast),
+            ([.fullDisk], whyNoSmallDisk),
             ([.clockJump], whyNoClock),
         ]
         return lacks.compactMap { kinds, why in why.map { Lack(kinds: kinds, why: $0) } }
@@ -80,7 +83,7 @@ final class Cluster {
         case .fullDisk: nodes[2]
         case .clockJump: nodes[1]
         case .killNode, .killDatabase, .killBoth, .killMajority, .pause, .hangDatabase, .freeze, .partition, .partitionOut, .partitionIn, .cutLinks,
-            .slowLink, .damage, .restartAll, .bulkChange, .blockedDDL, .slowSlaves, .founding:
+            .slowLink, .damage, .restartAll, .bulkChange, .blockedDDL, .slowSlaves, .founding, .killGateway, .pauseGateway, .partitionGateway:
             nil
         }
     }
@@ -116,6 +119,7 @@ final class Cluster {
         settings["backup"] = Restores(cluster: self).settings
         try nodes.launchCluster(settings)
         try makeTables()
+        try gateways.start(joining: nodes[0])
         let problem = try wait(milliseconds: 90_000) { nodes[0].statusField("backup.first_restorable") ?? "-" == "-" ? "no base backup" : nil }
         if let problem { throw Failure("the cluster did not start: \(problem)") }
         firstHistory = nodes[0].statusField("backup.history")
@@ -145,7 +149,7 @@ final class Cluster {
 
     /// Ends all processes and takes away what they stood on; the folder stays.
     func remove(keeping: Bool) {
-        for node in nodes.reversed() { node.remove() }
+        for node in gateways.processes + nodes.reversed() { node.remove() }
         smallDisk?.remove(keeping: keeping, log: commandLog)
         clock?.remove()
         network.remove()

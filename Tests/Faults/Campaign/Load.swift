@@ -43,13 +43,30 @@ final class Load: Sendable {
 
     let history = Mutex(History())
     private let nodes: [(address: NodeAddress, driverSocket: String)]
+    private let nodeCount: Int
+    /// The time at which each gateway's last acknowledged write began.
+    private let gatewayWriteMs: Mutex<[Int: Int]> = Mutex([:])
     private let isOver = Atomic(false)
     private let group = DispatchGroup()
 
-    init(on nodes: [NodeProcess]) { self.nodes = nodes.map { ($0.address, $0.driverSocket) } }
+    /// The gateways have the numbers after the nodes'.
+    init(on nodes: [NodeProcess], gateways: [NodeProcess]) {
+        nodeCount = nodes.count
+        self.nodes = (nodes + gateways).map { ($0.address, $0.driverSocket) }
+    }
+
+    /// Returns the number of a gateway that has acknowledged no write that began after this time.
+    func idleGateway(sinceMs: Int) -> Int? {
+        (nodeCount + 1...nodes.count).first { number in gatewayWriteMs.withLock { $0[number] ?? -1 } < sinceMs }.map { $0 - nodeCount }
+    }
 
     func start() {
-        for node in 1...nodes.count {
+        for gateway in nodeCount + 1...nodes.count {
+            begin(Worker(home: gateway, everyMs: 20, isDriver: true) { visit throws(NoReply) in try self.insert(visit, hasID: false) })
+            begin(Worker(home: gateway, everyMs: 60, isDriver: true) { visit throws(NoReply) in try self.transfer(visit) })
+            begin(Worker(home: gateway, everyMs: 60, isDriver: true) { visit throws(NoReply) in try self.read(visit, .session) })
+        }
+        for node in 1...nodeCount {
             for isDriver in [false, true] {
                 for hasID in [false, true] {
                     begin(Worker(home: node, everyMs: 20, isDriver: isDriver) { visit throws(NoReply) in try self.insert(visit, hasID: hasID) })
@@ -79,7 +96,7 @@ final class Load: Sendable {
             var node = worker.home
             while !self.isOver.load(ordering: .relaxed) {
                 let isWell = (try? self.stay(worker, at: node)) ?? false
-                node = isWell ? worker.home : node % self.nodes.count + 1
+                node = isWell || worker.home > self.nodeCount ? worker.home : node % self.nodeCount + 1
                 pause(milliseconds: Self.pauseAfterErrorMs / 2)
             }
         }
@@ -178,8 +195,10 @@ final class Load: Sendable {
     /// Asks for what makes a write last, and writes down what came of it.
     private func finish(_ value: Int, _ sql: String, _ visit: Visit) throws(NoReply) -> Outcome {
         do throws(NoReply) {
+            let beganMs: Int = Clock.nowMs
             let reply = try visit.client.run(sql)
             let outcome = reply.error.map { Outcome(code: $0.code, message: $0.message) } ?? .acknowledged
+            if outcome == .acknowledged, visit.node > nodeCount { gatewayWriteMs.withLock { $0[visit.node] = max($0[visit.node] ?? 0, beganMs) } }
             history.withLock { $0.ended(value, outcome, reply.explanation, nowMs: Clock.nowMs) }
             return outcome
         } catch {

@@ -24,6 +24,7 @@ struct Nemesis {
                 switch fault.target {
                 case .all: "node 1 to 3"
                 case .beside: "no node"
+                case .gateway: "gateway \(fault.variant % Gateways.count + 1)"
                 case .master, .slave: "node \(node)"
                 }
             return "\(fault), \(nodes): \(tally.map { $0 + ", " } ?? "")\(write), whole \(recoveryMs) ms after it ended"
@@ -111,6 +112,7 @@ struct Nemesis {
         let limitMs = fault.kind == .fullDisk ? 120_000 : 60_000
         let trouble = try wait(milliseconds: limitMs) {
             guard load.history.withLock({ $0.lastAcknowledgedBeganMs >= healedMs }) else { return "no write is acknowledged" }
+            if let idle = load.idleGateway(sinceMs: healedMs) { return "gateway \(idle) has acknowledged no write" }
             return cluster.trouble
         }
         return trouble.map { Violation(.notRecovered, nil, "\(fault): not whole \(limitMs) ms after it ended: \($0)") }

@@ -20,6 +20,7 @@ final class Network {
     /// Why nodes can't be cut off from each other; nil: they can.
     let whyWhole: String?
 
+    /// - Parameter nodes: the number of hosts. The cuts of one host from the others leave out the last, which is a gateway that reaches all.
     init(nodes: Int, wantsNamespaces: Bool, log: String) throws(Failure) {
         self.nodes = 1...nodes
         self.log = log
@@ -46,10 +47,12 @@ final class Network {
     // MARK: Cutting
 
     /// From now on nothing that `node` sends reaches the others.
-    func cutOut(_ node: Int) throws(Failure) { for other in nodes where other != node { try direct(from: node, to: other, "02:dd:b0:00:00:ff") } }
+    func cutOut(_ node: Int) throws(Failure) { for other in nodes.dropLast() where other != node { try cut(from: node, to: other) } }
 
     /// From now on nothing that the others send reaches `node`.
-    func cutIn(_ node: Int) throws(Failure) { for other in nodes where other != node { try direct(from: other, to: node, "02:dd:b0:00:00:ff") } }
+    func cutIn(_ node: Int) throws(Failure) { for other in nodes.dropLast() where other != node { try cut(from: other, to: node) } }
+
+    func cut(from node: Int, to other: Int) throws(Failure) { try direct(from: node, to: other, "02:dd:b0:00:00:ff") }
 
     /// All reach all again.
     func heal() throws(Failure) {

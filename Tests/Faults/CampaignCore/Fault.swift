@@ -41,6 +41,12 @@ package struct Fault: Equatable, Hashable, Sendable, CustomStringConvertible {
         case restartAll = "restart-all"
         /// New clusters begin beside this one, whose slaves come before their master and come again.
         case founding
+        /// kill -9 of a gateway.
+        case killGateway = "kill-gateway"
+        /// SIGSTOP of a gateway, sometimes until the master has forgotten it.
+        case pauseGateway = "pause-gateway"
+        /// A gateway is cut off from all nodes or from the master, in one direction or both.
+        case partitionGateway = "partition-gateway"
     }
 
     package enum Target: String, Sendable {
@@ -51,6 +57,8 @@ package struct Fault: Equatable, Hashable, Sendable, CustomStringConvertible {
         case all
         /// None of this cluster.
         case beside
+        /// One of the gateways.
+        case gateway
     }
 
     package let kind: Kind
@@ -74,7 +82,7 @@ package struct Fault: Equatable, Hashable, Sendable, CustomStringConvertible {
         case .slowLink: " (\(SlowLink(variant)))"
         case .clockJump: jumpsForward ? " (forward)" : " (back)"
         case .killNode, .killDatabase, .killBoth, .killMajority, .pause, .hangDatabase, .freeze, .partition, .partitionOut, .partitionIn, .cutLinks,
-            .fullDisk, .restartAll, .founding, .bulkChange, .blockedDDL, .slowSlaves:
+            .fullDisk, .restartAll, .founding, .bulkChange, .blockedDDL, .slowSlaves, .killGateway, .pauseGateway, .partitionGateway:
             ""
         }
     }
@@ -103,7 +111,7 @@ package struct Fault: Equatable, Hashable, Sendable, CustomStringConvertible {
         case .pause, .freeze, .partition, .partitionOut, .partitionIn: .silence
         case .hangDatabase, .fullDisk: .unfitness
         case .bulkChange, .blockedDDL, .slowSlaves: .backlog
-        case .killMajority, .cutLinks, .slowLink, .damage, .clockJump, .restartAll, .founding: nil
+        case .killMajority, .cutLinks, .slowLink, .damage, .clockJump, .restartAll, .founding, .killGateway, .pauseGateway, .partitionGateway: nil
         }
     }
 
@@ -113,6 +121,7 @@ package struct Fault: Equatable, Hashable, Sendable, CustomStringConvertible {
         return switch kind {
         case .killNode, .killBoth, .pause, .freeze, .partition, .hangDatabase, .fullDisk, .bulkChange, .blockedDDL, .slowSlaves: true
         case .killDatabase, .killMajority, .partitionOut, .partitionIn, .cutLinks, .slowLink, .damage, .clockJump, .restartAll, .founding: false
+        case .killGateway, .pauseGateway, .partitionGateway: false
         }
     }
 
@@ -127,6 +136,7 @@ package struct Fault: Equatable, Hashable, Sendable, CustomStringConvertible {
         // A master that hung is started again as a slave, and is well.
         case .hangDatabase: target == .slave ? 8_000 : nil
         case .killDatabase, .killMajority, .partitionOut, .partitionIn, .cutLinks, .slowLink, .clockJump, .restartAll, .founding: nil
+        case .killGateway, .pauseGateway, .partitionGateway: nil
         }
     }
 }

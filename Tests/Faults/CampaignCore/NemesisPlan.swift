@@ -46,11 +46,12 @@ package struct NemesisPlan: Sendable {
         Card(.clockJump, .master), Card(.clockJump, .slave),
         Card(.bulkChange, .master), Card(.bulkChange, .slave), Card(.blockedDDL, .master), Card(.slowSlaves, .master),
         Card(.founding, .beside), Card(.restartAll, .all),
+        Card(.killGateway, .gateway), Card(.pauseGateway, .gateway), Card(.partitionGateway, .gateway), Card(.partitionGateway, .gateway),
     ]
 
     private static let shortDeck: [Card] = [
         Card(.killNode, .master), Card(.killDatabase, .slave), Card(.killBoth, .slave), Card(.pause, .master), Card(.hangDatabase, .master),
-        Card(.partition, .master), Card(.damage, .slave), Card(.clockJump, .slave), Card(.restartAll, .all),
+        Card(.partition, .master), Card(.damage, .slave), Card(.clockJump, .slave), Card(.restartAll, .all), Card(.partitionGateway, .gateway),
     ]
 
     package static var deckSize: Int { deck.count }
@@ -103,7 +104,8 @@ package struct NemesisPlan: Sendable {
         case .slowLink: 10_000...20_000
         case .fullDisk: 2000...10_000
         case .clockJump: options.isShort ? 1500...2500 : 2000...8000
-        case .restartAll: 0...1500
+        case .restartAll, .killGateway: 0...1500
+        case .pauseGateway, .partitionGateway: options.isShort ? 1500...2500 : 500...14_000
         case .founding: 5000...20_000
         }
     }

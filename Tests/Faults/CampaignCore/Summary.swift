@@ -3,6 +3,8 @@ package struct Summary: Sendable {
     package var seed: UInt64 = 0
     package var rounds: [Fault] = []
     package var counts: [Outcome: Int] = [:]
+    /// The acknowledged writes of the gateways' clients.
+    package var gatewayWrites: Int = 0
     package var reads = 0
     /// How many epochs had a master.
     package var epochs = 0
@@ -23,6 +25,7 @@ package struct Summary: Sendable {
         rows.append(("kills of the master", "\(rounds.count { $0.masterLoss == .kill })"))
         rows.append(("epochs with a master", "\(epochs)"))
         for outcome in Outcome.allCases { rows.append(("writes \(outcome.rawValue)", "\(counts[outcome] ?? 0)")) }
+        rows.append(("writes acknowledged by gateways", "\(gatewayWrites)"))
         rows.append(("reads", "\(reads)"))
         rows.append(("acknowledged writes lost", "\(Set(violations.filter { $0.kind == .lost }.map(\.value)).count)"))
         rows.append(("other checks failed", "\(violations.count { $0.kind != .lost })"))

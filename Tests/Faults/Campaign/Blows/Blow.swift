@@ -64,6 +64,12 @@ extension Cluster {
         case .blockedDDL: return KillWithBacklog(.blockedDDL, victim: node, master: master, slaves: slaves)
         case .slowSlaves: return KillWithBacklog(.slowSlaves, victim: node, master: master, slaves: slaves)
         case .founding: return Foundings(cluster: self)
+        case .killGateway: return Kill(nodes: [gateways.victim(of: fault)])
+        case .pauseGateway: return Pause(node: gateways.victim(of: fault))
+        case .partitionGateway:
+            return GatewayPartition(
+                network: network, gateway: gateways.victim(of: fault).number, nodes: (fault.variant / 2 % 2 == 0 ? nodes : [master]).map(\.number),
+                ways: [[.out, .in], [.out], [.in]][fault.variant / 4 % 3])
         }
     }
 }

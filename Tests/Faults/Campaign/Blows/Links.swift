@@ -22,6 +22,24 @@ struct Partition: Blow {
     func end() throws(Failure) { try network.heal() }
 }
 
+/// Nothing gets through between a gateway and some nodes, in one direction or both.
+struct GatewayPartition: Blow {
+    let network: Network
+    let gateway: Int
+    let nodes: [Int]
+    let ways: [Partition.Way]
+
+    func strike() throws(Failure) {
+        for node in nodes {
+            if ways.contains(.out) { try network.cut(from: gateway, to: node) }
+            if ways.contains(.in) { try network.cut(from: node, to: gateway) }
+        }
+    }
+
+    var tally: String? { "cut \(ways.map { "\($0)" }.joined(separator: " and ")) at nodes \(nodes)" }
+    func end() throws(Failure) { try network.heal() }
+}
+
 /// All connections between the master and other nodes are reset, some times a second; none of them may leave anything open.
 struct CutLinks: Blow {
     private static let everyMs = 150...300

@@ -40,6 +40,7 @@ import Testing
             case .killNode, .killDatabase, .killBoth, .killMajority, .damage, .restartAll, .bulkChange, .blockedDDL, .slowSlaves:
                 #expect(fault.holdMs <= 6000)
             case .cutLinks, .slowLink, .fullDisk, .clockJump, .founding: #expect(fault.holdMs <= 30_000)
+            case .killGateway, .pauseGateway, .partitionGateway: #expect(fault.holdMs <= 14_000)
             }
         }
     }
