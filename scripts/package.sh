@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Builds the Debian package into .build/package/ and checks it with lintian.
+# Builds the Debian packages into .build/package/ and checks them with lintian.
 set -euo pipefail
 # shellcheck source=scripts/lib/common.sh
 source "$(dirname "$0")/lib/common.sh"
@@ -8,8 +8,8 @@ usage() {
     cat <<TEXT
 usage: scripts/package.sh
 
-Builds .build/package/ddbnode_<version>_<architecture>.deb, and checks it with lintian. A package that is built on Debian 12 also installs on
-Debian 13. The machines that install it need no Swift.
+Builds .build/package/ddbnode_<version>_<architecture>.deb, and checks it with lintian. The package ddbnode-gateway beside it has the same program,
+and does not depend on MariaDB's server. A package that is built on Debian 12 also installs on Debian 13. The machines that install it need no Swift.
 
   \$DDBNODE               a binary to package instead of building one; it must link the Swift runtime statically
   \$DDBNODE_DEB_VERSION   the package's version (default: the program's version, the commit's time and the commit)
@@ -39,6 +39,7 @@ mkdir -p "$work/ddbnode" "$output"
 cp -r "$root/scripts/debian" "$work/ddbnode/"
 DDBNODE=$binary DESTDIR=$work/ddbnode/stage "$root/scripts/install.sh" --prefix /usr
 cd "$work/ddbnode"
+for script in postinst prerm postrm; do cp "debian/$script" "debian/ddbnode-gateway.$script"; done
 control=$(<debian/control)
 printf '%s\n' "${control//@MAINTAINER@/"$maintainer"}" >debian/control
 printf 'ddbnode (%s) stable; urgency=medium\n\n  * The file changelog-releases.md lists the changes.\n\n -- %s  %s\n' \
@@ -51,7 +52,8 @@ printf 'ddbnode (%s) stable; urgency=medium\n\n  * The file changelog-releases.m
     printf '/usr/share/common-licenses/Apache-2.0.\n'
 } >debian/copyright
 dpkg-buildpackage --build=binary --no-sign >"$output/build.log" 2>&1 || fail "dpkg-buildpackage failed; see $output/build.log"
-lintian --fail-on error,warning "$work"/ddbnode_*.deb || fail "lintian rejects the package"
-rm -f "$output"/ddbnode_*.deb
-cp "$work"/ddbnode_*.deb "$output/"
+lintian --fail-on error,warning "$work"/ddbnode*.deb || fail "lintian rejects a package"
+rm -f "$output"/ddbnode*.deb
+cp "$work"/ddbnode*.deb "$output/"
+ls "$output"/ddbnode-gateway_*.deb
 ls "$output"/ddbnode_*.deb

@@ -12,6 +12,10 @@ default() { is_set "$1" || export "$1=$2"; }
 if [ -z "${DDBNODE_CONFIG:-}" ] && [[ " $* " != *" --config"* ]]; then
     default DDBNODE_DATA /var/lib/ddbnode/data
     default DDBNODE_HTTP_LISTEN 0.0.0.0:7201
+    if [ "${DDBNODE_ROLE:-}" = gateway ] || [[ " $* " =~ \ --role[=\ ]gateway\  ]]; then
+        default DDBNODE_MYSQL_SOCKET /run/mysqld/mysqld.sock
+        exec ddbnode --no-console "$@"
+    fi
     if is_set DDBNODE_PEERS; then
         default DDBNODE_LISTEN 0.0.0.0:7001
     elif is_set DDBNODE_MASTER; then

@@ -8,8 +8,8 @@ usage() {
     cat <<TEXT
 usage: scripts/test/deployment.sh [part ...]
 
-  debian12, debian13   the package on three systemd machines without Swift: install, init, join, operate, replace a node, upgrade, remove
-  container            the image's root and entry point, as process 1 in three network namespaces
+  debian12, debian13   the package on systemd machines without Swift: install, init, join, a gateway, operate, replace a node, upgrade, remove
+  container            the image's root and entry point, as process 1 in network namespaces
   chart                the Helm chart against a kube-apiserver, and the Compose file; needs micromamba
   spider               account transfers across two clusters while one master is killed
 

@@ -34,9 +34,9 @@ eventually 120 kubectl create namespace shop
 kubectl label namespace shop pod-security.kubernetes.io/enforce=restricted >/dev/null
 kubectl create serviceaccount default >/dev/null
 
-# A StatefulSet's pod template is fully validated only when a pod is created from it.
+# A pod template is fully validated only when a pod is created from it.
 admit_pod() {
-    kubectl get statefulset "$1" --output json | python3 -c '
+    kubectl get "$1" --output json | python3 -c '
 import json, sys
 spec = json.load(sys.stdin)["spec"]["template"]["spec"]
 spec["volumes"].append({"name": "data", "persistentVolumeClaim": {"claimName": "data"}})
@@ -47,7 +47,7 @@ json.dump({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "pod"}, "spec
 helm lint --strict --quiet "$chart"
 helm template db "$chart" | kubectl create --dry-run=server --validate=strict --filename - >/dev/null
 helm install db "$chart" >/dev/null
-admit_pod db-ddbnode
+admit_pod statefulset/db-ddbnode
 expect db-ddbnode-2.db-ddbnode-nodes:7001 kubectl get statefulset db-ddbnode --output yaml
 expect db-ddbnode kubectl get poddisruptionbudget
 secret=$(kubectl get secret db-ddbnode --output 'jsonpath={.data}')
@@ -56,8 +56,13 @@ helm upgrade db "$chart" --set replicas=5 >/dev/null
 
 helm install other "$chart" --set auth.existingSecret=mine,auth.database=shop,auth.user=app,antiAffinity=preferred,initScriptsConfigMap=schema \
     --set 'persistence.storageClass=fast,extraEnv[0].name=DDBNODE_TLS_CLIENTS,extraEnv[0].value=require' >/dev/null
-admit_pod other-ddbnode
+admit_pod statefulset/other-ddbnode
 if kubectl get secret other-ddbnode 2>/dev/null; then fail "the chart generated a secret although one was named"; fi
 if helm template db "$chart" --set replicas=0 >/dev/null 2>&1; then fail "the schema accepts an invalid value"; fi
+
+kubectl create --validate=strict --warnings-as-errors --filename "$chart/examples/gateway-sidecar.yaml" >/dev/null
+admit_pod deployment/application
+expect "$(kubectl get statefulset db-ddbnode --output 'jsonpath={.spec.template.spec.containers[0].env[1].value}' | cut -d, -f1-3)" \
+    cat "$chart/examples/gateway-sidecar.yaml"
 
 expect db1:7001,db2:7001,db3:7001 docker-compose --file "$root/scripts/container/compose.yaml" config

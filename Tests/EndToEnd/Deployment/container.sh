@@ -72,6 +72,18 @@ start 1
 eventually 180 inside 1 ddbnode status
 expect 4 sql 1 1 'SELECT COUNT(*) FROM t'
 
+say "a gateway takes its settings from the environment"
+node_variables=("${variables[@]}")
+key=$(inside 2 sh -c 'ddbnode token create --gateway | grep -o "ddb2:[^ ]*" | ddbnode gateway key -')
+variables=(DDBNODE_ROLE=gateway "DDBNODE_PEERS=db1:7001,db2:7001,db3:7001" "DDBNODE_GATEWAY_KEY=$key")
+start 4
+variables=("${node_variables[@]}")
+eventually 30 inside 4 healthcheck.sh
+expect 'forwards to the master' inside 4 ddbnode status
+for host in localhost 127.0.0.1; do expect 4 inside 4 mariadb -h $host -uapp -papp-secret app -Ne 'SELECT COUNT(*) FROM t'; done
+stop TERM 4 || fail "the gateway did not stop cleanly"
+if grep 'no effect on a gateway' "$work/db4.log"; then fail "the entry point has given the gateway a node's setting"; fi
+
 say "all containers restart"
 for number in 1 2 3; do stop TERM $number || fail "container $number did not stop cleanly"; done
 for number in 2 1 3; do start $number; done

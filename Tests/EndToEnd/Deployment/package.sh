@@ -1,11 +1,12 @@
 #!/usr/bin/env bash
-# Follows the Install page on three systemd machines of a Debian release. usage: PACKAGE=FILE package.sh SUITE
+# Follows the Install page on systemd machines of a Debian release: three nodes and a gateway. usage: PACKAGE=FILE package.sh SUITE
 # shellcheck source=Tests/EndToEnd/Deployment/support.sh disable=SC2016
 source "$(dirname "$0")/support.sh"
 
 packages=(systemd-container iproute2)
 install_packages
 copy_clean_root "$1" "$work/db1"
+copy_clean_root "$1" "$work/db4"
 cgroups=$(findmnt --noheadings --first-only --types cgroup2 --output TARGET) || skip "systemd-nspawn needs cgroup v2"
 
 # The next release is the same program with a later version.
@@ -13,10 +14,15 @@ dpkg-deb --raw-extract "$PACKAGE" "$work/next"
 sed -i 's/^Version: .*/&.1/' "$work/next/DEBIAN/control"
 dpkg-deb -Znone --build "$work/next" "$work/db1/root/next.deb" >/dev/null
 cp "$PACKAGE" "$work/db1/root/ddbnode.deb"
-chroot "$work/db1" env -u TMPDIR DEBIAN_FRONTEND=noninteractive sh -c 'apt-get update && apt-get install -y --no-install-recommends /root/ddbnode.deb' \
-    >"$work/install.log" 2>&1 || fail "the package could not be installed"
-: >"$work/db1/etc/machine-id"
-write_hosts "$work/db1"
+cp "${PACKAGE/ddbnode_/ddbnode-gateway_}" "$work/db4/root/ddbnode.deb"
+for machine in "$work/db1" "$work/db4"; do
+    chroot "$machine" env -u TMPDIR DEBIAN_FRONTEND=noninteractive \
+        sh -c 'apt-get update && apt-get install -y --no-install-recommends /root/ddbnode.deb mariadb-client-core' \
+        >"$work/install.log" 2>&1 || fail "the package could not be installed"
+    : >"$machine/etc/machine-id"
+    write_hosts "$machine"
+done
+[ ! -e "$work/db4/usr/sbin/mariadbd" ] || fail "the gateway's package has brought MariaDB's server"
 for number in 2 3; do cp -a "$work/db1" "$work/db$number"; done
 # Debian's installer maps a machine's own name to loopback.
 sed -i 's/^10.77.0.1 /127.0.1.1 /' "$work/db1/etc/hosts"
@@ -25,7 +31,7 @@ create_network
 mkdir "$work/share"
 leaders=()
 
-for number in 1 2 3; do
+for number in 1 2 3 4; do
     cgroup=$cgroups/$network-$number
     mkdir "$cgroup"
     cleanups+=("find $cgroup -depth -type d -delete")
@@ -50,7 +56,7 @@ cleanups+=("[ \$status -eq 0 ] || on 1 journalctl --no-pager --lines 20 --unit d
 sql() { on "$1" mariadb --ssl -h "db$2" -u admin "-p$(on 1 cat /etc/ddbnode/admin.password)" -Ne "$3"; }
 token_in() { grep -o 'ddb1:[^ ]*'; }
 pids() { for number in 1 2 3; do on $number systemctl show --value --property MainPID,NRestarts ddbnode; done; }
-for number in 1 2 3; do eventually 60 on $number systemctl is-active multi-user.target; done
+for number in 1 2 3 4; do eventually 60 on $number systemctl is-active multi-user.target; done
 
 say "init and join"
 token=$(on 1 ddbnode init --listen db1:7001 --memory 1G | token_in)
@@ -63,6 +69,17 @@ expect 'slave: ' on 2 systemctl show --property StatusText ddbnode
 expect ddbnode on 2 ps -o user= -C mariadbd
 expect enabled on 3 systemctl is-enabled ddbnode
 for file in man/man1/ddbnode-join.1.gz bash-completion/completions/ddbnode; do on 1 test -s "/usr/share/$file"; done
+
+say "a gateway serves localhost"
+on 4 ddbnode join "$(on 2 ddbnode token create --gateway | grep -o 'ddb2:[^ ]*')" --gateway
+through_gateway() { on 4 runuser -u nobody -- mariadb -h "$1" -u admin "-p$(on 1 cat /etc/ddbnode/admin.password)" -Ne 'SELECT COUNT(*) FROM shop.t'; }
+for host in localhost 127.0.0.1; do expect 1 through_gateway $host; done
+expect 'forwards to the master' on 4 ddbnode status
+expect 10.77.0.4 on 1 ddbnode status
+expect 'systemctl restart ddbnode' on 4 dpkg -i /root/ddbnode.deb
+# A boot empties /run.
+on 4 sh -c 'systemctl stop ddbnode && rm -r /run/mysqld && systemctl start ddbnode'
+expect 1 through_gateway localhost
 
 say "switchover, upgrade and rolling restart"
 on 3 ddbnode switchover --to 2 --yes
@@ -88,6 +105,7 @@ on 2 ddbnode join "$(on 3 ddbnode token create | token_in)" --listen db2:7001 --
 eventually 30 on 2 ddbnode status
 expect 2 sql 1 2 'INSERT INTO shop.t VALUES (2); SELECT COUNT(*) FROM shop.t'
 on 2 ddbnode verify /var/lib/ddbnode
+expect 2 through_gateway localhost
 
 say "a destroyed cluster comes back with one command a machine"
 for number in 1 2 3; do

@@ -61,13 +61,13 @@ copy_clean_root() {
     cp /etc/hosts /etc/resolv.conf "$2/etc/"
 }
 
-# Connects the namespaces $network-1 to $network-3, with the addresses 10.77.0.1 to 10.77.0.3, by a bridge in a namespace of its own.
+# Connects the namespaces $network-1 to $network-4, with the addresses 10.77.0.1 to 10.77.0.4, by a bridge in a namespace of its own.
 create_network() {
     local number
     ip netns add "$network"
     cleanups+=("ip netns delete $network")
     ip -n "$network" link add bridge up type bridge
-    for number in 1 2 3; do
+    for number in 1 2 3 4; do
         ip netns add "$network-$number"
         cleanups+=("ip netns delete $network-$number")
         ip -n "$network" link add "port$number" up master bridge type veth peer name eth0 netns "$network-$number"
