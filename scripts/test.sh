@@ -32,6 +32,7 @@ The default tiers run every feature end to end at least once:
   11.8        the component, cluster and long tiers on MariaDB 11.8, in a Debian 13 root; needs root
   release     the cluster and long tiers on the release binary
   deployment  the package under systemd, the container's entry point, the Helm chart and the Spider example; needs root
+  gateway     WordPress and MediaWiki behind a gateway while machines are powered off, and the keepalived example; needs root
   watching    Prometheus, a browser and HAProxy through a slave's lag and a failover
   fuzz        a minute for each parser of what comes from outside
 
@@ -196,7 +197,7 @@ part() {
         unit) targets unit Unit ;;
         component) targets component Component ;;
         upgrade) report upgrade 4 ;;
-        backup | migration) say "== $1"; DDBNODE=$root/.build/debug/ddbnode "scripts/test/$1.sh" ;;
+        backup | migration | gateway) say "== $1"; DDBNODE=$root/.build/debug/ddbnode "scripts/test/$1.sh" ;;
         backup:* | migration:*) DDBNODE=$root/.build/debug/ddbnode "scripts/test/${1%:*}.sh" "${1#*:}" ;;
         deployment) say "== deployment"; scripts/test/deployment.sh ;;
         generated) report generated 6 ;;
@@ -251,7 +252,7 @@ in_memory() {
 
 cd "$root"
 default='lint unit component cluster faults generated'
-all="$default long suite drivers capture benchmark upgrade options 11.8 release backup migration deployment watching fuzz"
+all="$default long suite drivers capture benchmark upgrade options 11.8 release backup migration deployment gateway watching fuzz"
 misused() { printf 'test.sh: %s\n\n' "$1" >&2; usage >&2; exit 2; }
 tiers= server= minutes= pattern=
 while [ $# -gt 0 ]; do
@@ -306,7 +307,7 @@ leave_running 0
 wait
 # These run alone, because they measure times or use all cores.
 for name in $tiers; do
-    [[ $name =~ ^(backup|migration|deployment|watching|fuzz) ]] && has_time_for "$name" || continue
+    [[ $name =~ ^(backup|migration|deployment|gateway|watching|fuzz) ]] && has_time_for "$name" || continue
     begin "$name"
     leave_running 0
 done

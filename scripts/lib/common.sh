@@ -29,6 +29,12 @@ install_packages() {
         fail "apt-get install ${missing[*]} failed"
 }
 
+# usage: unpack_packages DIRECTORY PACKAGE...   This is for packages that would bring a web server or a service if they were installed.
+unpack_packages() {
+    (mkdir -p "$1" && cd "$1" && apt-get -qq download "${@:2}" && for file in *.deb; do dpkg-deb -x "$file" .; done && rm ./*.deb) ||
+        fail "these packages can't be fetched: ${*:2}"
+}
+
 need_swift() { command -v swift >/dev/null || fail "swift is not in PATH; install Swift 6.2 or later from swift.org"; }
 
 # The release binary, built when a source is newer.

@@ -73,15 +73,10 @@ if wants frameworks; then modules+=('alembic==1.*'); fi
 [ -x "$kept/python/bin/pip" ] || python3 -m venv "$kept/python"
 # Some take minutes to compile.
 CFLAGS=-O0 "$kept/python/bin/pip" -q --disable-pip-version-check install --prefer-binary "${modules[@]}" || fail "Python's packages can't be installed"
-# For packages that would bring a web server or a service if they were installed.
-unpack() {
-    (mkdir -p "$kept/packages" && cd "$kept/packages" && apt-get -qq download "$@" &&
-        for file in *.deb; do dpkg-deb -x "$file" .; done && rm ./*.deb) || fail "these packages can't be fetched: $*"
-}
-if wants applications && [ ! -e "$kept/packages/usr/share/wordpress" ]; then
-    unpack wordpress wordpress-theme-twentytwentythree prometheus-mysqld-exporter
+if wants applications && [ ! -e "$kept/packages/usr/bin/prometheus-mysqld-exporter" ]; then
+    unpack_packages "$kept/packages" wordpress wordpress-theme-twentytwentythree prometheus-mysqld-exporter
 fi
-if wants frameworks && [ ! -e "$kept/packages/usr/share/mediawiki" ]; then unpack mediawiki mediawiki-classes; fi
+if wants frameworks && [ ! -e "$kept/packages/usr/share/mediawiki" ]; then unpack_packages "$kept/packages" mediawiki mediawiki-classes; fi
 homes=() result=0
 trap 'rm -rf "${homes[@]}"' EXIT
 run() {

@@ -34,12 +34,12 @@ def ip(arguments: str) -> bool:
 
 
 class Network:
-    """Three namespaces on one bridge. The bridge's name ends in the owner's pid, which selects a subnet of the test range 198.18.0.0/15."""
+    """Namespaces on one bridge. The bridge's name ends in the owner's pid, which selects a subnet of the test range 198.18.0.0/15."""
 
-    def __init__(self, bridge: str) -> None:
+    def __init__(self, bridge: str, host_count: int = 3) -> None:
         pid = int(bridge.lstrip(string.ascii_letters))
         self.bridge, self.subnet = bridge, f"198.{18 + pid // 256 % 2}.{pid % 256}"
-        self.hosts = [Host(f"{self.subnet}.{number}", f"{bridge}-{number}") for number in (1, 2, 3)]
+        self.hosts = [Host(f"{self.subnet}.{number}", f"{bridge}-{number}") for number in range(1, host_count + 1)]
 
     def create(self) -> bool:
         """Returns False if namespaces are not available, as for users other than root. Call delete() in either case."""
