@@ -3,7 +3,7 @@
 set -euo pipefail
 source "$(dirname "$0")/lib/common.sh"
 source "$root/Tests/Support/ScriptHarness/harness.sh"
-for part in measure servers selects mysql loops writes tls replication failover backlog peers replay archive snapshots node limits; do source "$root/Tests/Benchmarks/Scripts/$part.sh"; done
+for part in measure servers selects mysql loops writes tls replication failover backlog peers replay gateway archive snapshots node limits; do source "$root/Tests/Benchmarks/Scripts/$part.sh"; done
 
 usage() {
     cat <<TEXT
@@ -50,6 +50,8 @@ comparisons=(
     failover-slow compare_failover_slow failover-keyless compare_failover_keyless failover-readers compare_failover_readers
     failover-silent compare_failover_silent elections compare_elections snapshot compare_snapshot archive compare_archive
     replay-master compare_replay_master replay-slave compare_replay_slave replay-insert compare_replay_insert
+    gateway-point-select-16 compare_gateway_point_select_16 gateway-insert-1 compare_gateway_insert_1 gateway-insert-16 compare_gateway_insert_16
+    gateway-read-write-16 compare_gateway_read_write_16 gateway-memory compare_gateway_memory
     visible compare_visible
     catch-up compare_catch_up
     start compare_start

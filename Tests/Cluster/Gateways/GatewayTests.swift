@@ -14,17 +14,17 @@ extension ClusterTier {
             }
         }
 
-        private func startGateway(_ machines: Machines, port: UInt16, through node: NodeProcess, waitMs: Int = 30_000) throws {
+        private func startGateway(_ machines: Machines, port: UInt16, through node: NodeProcess, waitMs: Int? = nil) throws {
             let arguments = [
                 "--role", "gateway", "--master", "127.0.0.1:\(node.port)", "--mysql-listen", "127.0.0.1:\(port)", "--http-listen", "off",
             ]
-            try machines.start("gateway", ["DDBNODE_FAILOVER_CLIENT_WAIT_MS=\(waitMs)"], arguments)
+            try machines.start("gateway", waitMs.map { ["DDBNODE_FAILOVER_CLIENT_WAIT_MS=\($0)"] } ?? [], arguments)
             try waitUntil("the gateway listens") { (try? Client(port: port)) != nil }
         }
 
         @Test func `clients that never retry see no error when nodes are killed, frozen, stopped or replaced`() throws {
             try run { cluster, machines, port in
-                try startGateway(machines, port: port, through: cluster.slave(1))
+                try startGateway(machines, port: port, through: cluster.slave(1), waitMs: 30_000)
                 let writers = Writers(port: port)
                 for fault in ["kill", "freeze", "stop", "switchover"] {
                     try writers.awaitProgress()
@@ -41,6 +41,28 @@ extension ClusterTier {
                 }
                 let acknowledged = try writers.finish()
                 #expect(try Driver(socket: nil, port: port).run("SELECT v FROM d.t ORDER BY v") == acknowledged.sorted().map { "\($0)" })
+            }
+        }
+
+        /// `DDBNODE_KILLS` sets the number of kills. A rolling restart follows the first and every fifth after it.
+        @Test func `nor do they when any node is killed, or all are restarted in turn`() throws {
+            try run { cluster, machines, port in
+                try startGateway(machines, port: port, through: cluster.master)
+                let writers = Writers(port: port)
+                let kills = getenv("DDBNODE_KILLS").flatMap { Int(String(cString: $0)) } ?? 1
+                for round in 0..<kills {
+                    try writers.awaitProgress()
+                    let leader = try cluster.waitForLeader()
+                    let victim = round % 3 == 0 ? try #require(cluster.nodes.filter { $0 !== leader }.randomElement()) : leader
+                    victim.kill()
+                    try writers.awaitProgress()
+                    try victim.launch()
+                    try waitUntil("all is well", within: 90) { cluster.nodes.allSatisfy { $0.health?.hasPrefix("All is well") == true } }
+                    if round % 5 == 0 { try machines.succeed("ddbnode restart 127.0.0.1:\(leader.port) --rolling --yes") }
+                }
+                let acknowledged = try writers.finish()
+                #expect(try Driver(socket: nil, port: port).run("SELECT v FROM d.t ORDER BY v") == acknowledged.sorted().map { "\($0)" })
+                print("\(kills) kills, \((kills + 4) / 5) rolling restarts, \(acknowledged.count) writes")
             }
         }
 

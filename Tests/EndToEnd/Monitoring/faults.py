@@ -109,6 +109,11 @@ class Drill:
         require(reached == ["Node 1", "Node 2", "Node 3", "minutes", "steps", "events", "Statements"], f"the keyboard reaches {reached}")
         page.run("document.activeElement.blur(); scrollTo(0, 0)")
         page.picture(self.options.pictures / "quiet.png")
+        gateway = self.cluster.start_gateway()
+        wait("the page lists the gateway", lambda: "0 clients, version" in page.text("gateways"))
+        page.picture(self.options.pictures / "gateway.png")
+        end(gateway)
+        wait("the page has forgotten the gateway", lambda: not page.text("gateways"))
 
     def pictures(self, name, page, victims_page):
         page.picture(self.options.pictures / f"{name}.png")

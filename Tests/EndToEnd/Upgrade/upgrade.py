@@ -141,6 +141,28 @@ def meet_early_release(commit: str, new: str) -> None:
     print(f"{commit}: a node that meets it says so", flush=True)
 
 
+def serve_gateway_after_upgrade(commit: str, new: str) -> None:
+    """A gateway tells its application that the cluster is too old, and serves once the cluster is upgraded."""
+    with cluster(SETTINGS) as nodes:
+        node = nodes.add(release_binary(commit))
+        gateway = Node(nodes.home, 2, new, None, {})
+        gateway.settings = {
+            "role": "gateway", "master": node.address, "data": str(gateway.data), "mysql": {"listen": f"127.0.0.1:{gateway.mysql_port}"},
+            "http": {"listen": "off"}, "failover": {"clientWaitMs": 1000}}
+        nodes.nodes.append(gateway.start())
+
+        def names_release() -> bool:
+            try:
+                return not gateway.run_by_driver("SELECT 1")
+            except CheckError as error:
+                return "too old for gateways" in str(error)
+
+        wait("the application's error names the old release", names_release, 30)
+        replace(node, new)
+        wait("the gateway serves", lambda: gateway.run_by_driver("SELECT 1") == "1", 30)
+    print(f"{commit}: a gateway says that it is too old", flush=True)
+
+
 def repository_format(repository: Path) -> str:
     return dict(line.split("=") for line in (repository / "ddbnode-repository").read_text().splitlines())["format"]
 
@@ -269,6 +291,7 @@ def main() -> None:
         return
     for commit in reversed(PROTOCOLS):
         roll_forward(commit, new)
+        serve_gateway_after_upgrade(commit, new)
     for commit in reversed(RELEASES):
         stop_all(commit, new)
     meet_early_release(RELEASES[0], new)
