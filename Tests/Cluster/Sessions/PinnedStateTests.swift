@@ -86,11 +86,12 @@ extension ClusterTier {
 
         @Test func `an XA transaction that a deadlock has rolled back refuses work until its client ends it`() throws {
             try Cluster.runWithSchema(["CREATE TABLE t (id INT PRIMARY KEY, v INT)", "INSERT INTO t SELECT seq, 0 FROM seq_1_to_9"]) { cluster in
-                for node in [cluster.master, cluster.slave(1)] {
+                let ends = ["XA ROLLBACK 'a'", "XA ROLLBACK 'a'; SELECT 1"]
+                for (node, end) in [cluster.master, cluster.slave(1)].flatMap({ node in ends.map { (node, $0) } }) {
                     nonisolated(unsafe) let winner = try Driver(cluster.master, database: "d")
-                    let loser = try Driver(node, database: "d")
+                    let loser = try Driver(node, database: "d", flags: Driver.multiStatements)
                     for sql in ["BEGIN", "UPDATE t SET v = v + 1 WHERE id > 2"] { try winner.run(sql) }
-                    for sql in ["XA START 'a'", "UPDATE t SET v = -1 WHERE id = 1"] { try loser.run(sql) }
+                    for sql in ["XA START 'a'; SELECT 1", "UPDATE t SET v = -1 WHERE id = 1"] { try loser.run(sql) }
                     let waiting = Background { try winner.run("UPDATE t SET v = v + 1 WHERE id = 1") }
                     try waitUntil("it waits") { try cluster.master.root("SHOW STATUS LIKE 'Innodb_row_lock_current_waits'").hasSuffix("1") }
                     try loser.refused(1213, "UPDATE t SET v = -1 WHERE id = 3")
@@ -98,7 +99,7 @@ extension ClusterTier {
                     try winner.run("COMMIT")
                     for sql in ["DO 1", "XA RECOVER"] { try loser.run(sql) }
                     for sql in ["INSERT INTO t VALUES (10, -1)", "SELECT * FROM t", "COMMIT", "XA END 'a'"] { try loser.refused(1399, sql) }
-                    try loser.run("XA ROLLBACK 'a'")
+                    try loser.run(end)
                     #expect(try loser.run("SELECT COUNT(*), @@in_transaction FROM t WHERE v < 0") == ["0|0"])
                     #expect(try !cluster.master.connect().rows(".sessions").contains { $0.contains("transaction") })
                 }

@@ -11,7 +11,8 @@ package struct LocalState {
         fileprivate var hasWritten = false
         /// With autocommit off, a savepoint exists before the server reports a transaction.
         fileprivate var hasEarlySavepoint: Bool = false
-        fileprivate var xaTransaction: XATransaction = XATransaction()
+        /// Once the server has rolled an XA transaction back, it reports no transaction, but refuses all work until `XA ROLLBACK`.
+        fileprivate var mayHaveAbortedXA: Bool = false
         fileprivate var transactionWrites: TransactionWrites = []
         fileprivate var resources = HeldResources()
 
@@ -43,6 +44,11 @@ package struct LocalState {
 
     /// These facts explain a change of session state that the server reports.
     private static let factsChangingSession: SessionFacts = [.temporaryTable, .preparesStatement, .deallocatesStatement, .opensHandler]
+
+    /// ER_LOCK_DEADLOCK, and ER_LOCK_WAIT_TIMEOUT, which ends the transaction under `innodb_rollback_on_timeout`.
+    private static let abortingErrorNumbers: Set<UInt32> = [1213, 1205]
+    /// With these errors, `XA COMMIT` and `XA ROLLBACK` have ended the transaction.
+    private static let xaRolledBackErrorNumbers: Set<UInt32> = [1402, 1613, 1614]
 
     private var connection = ConnectionState()
     package private(set) var transactionIDStatus = TransactionIDStatus.intact
@@ -124,14 +130,18 @@ package struct LocalState {
         return isHiddenChange && restoresItself
     }
 
-    /// Call this for a statement that has succeeded without a result set. `XA RECOVER` has one, and says nothing about the session.
-    package mutating func recordSuccessWithoutRows(_ kind: Classification, hasGTID: Bool) {
-        connection.xaTransaction.statementSucceeded(kind, hasGTID: hasGTID)
+    /// Notes a success that is impossible in an aborted XA transaction. `XA RECOVER`, which has a result set, is possible there.
+    package mutating func recordProgress(_ kind: Classification, hasGTID: Bool, hasResultSet: Bool) {
+        guard connection.mayHaveAbortedXA else { return }
+        let isXAStep: Bool = kind.transactionVerb == .xa && (!hasResultSet || kind.statementCount > 1)
+        if isXAStep || hasGTID || kind.endsTransaction { connection.mayHaveAbortedXA = false }
     }
 
     /// Call after `recordExecution`. A failed LOCK TABLES has released the earlier locks, unless it failed to parse (error 1064).
     package mutating func recordFailure(_ kind: Classification, errorNumber: UInt32, pinsBefore: PinReasons) {
         preparedStatements.recordFailure(kind)
+        if kind.transactionVerb == .xa, Self.xaRolledBackErrorNumbers.contains(errorNumber) { connection.mayHaveAbortedXA = false }
+        if transactionFeatures.contains(.xa), Self.abortingErrorNumbers.contains(errorNumber) { connection.mayHaveAbortedXA = true }
         if kind.sessionFacts.contains(.locksTables), errorNumber != 1064 || !pinsBefore.contains(.tableLocks) { tableLocksReleased() }
     }
 
@@ -174,8 +184,7 @@ package struct LocalState {
     /// Updates the pins from the connection's status after a statement.
     package mutating func recordServerStatus(inTransaction: Bool, autocommit: Bool, hasCursors: Bool, writes: TransactionWrites) {
         if inTransaction || autocommit { connection.hasEarlySavepoint = false }
-        connection.xaTransaction.serverReported(inTransaction: inTransaction, wasInTransaction: self.inTransaction)
-        let inTransaction = inTransaction || connection.hasEarlySavepoint || connection.xaTransaction.isOpen
+        let inTransaction = inTransaction || connection.hasEarlySavepoint || connection.mayHaveAbortedXA
         if self.inTransaction, !inTransaction { nextTransactionEnded() }
         connection.pins.subtract([.transaction, .autocommitOff, .cursors])
         if inTransaction { connection.pins.insert(.transaction) } else { connection.transactionFeatures = [] }
@@ -243,6 +252,7 @@ package struct LocalState {
         connection.hasWritten = false
         connection.transactionWrites = []
         connection.resources = HeldResources()
+        connection.mayHaveAbortedXA = false
         connection.hasEarlySavepoint = false
         hasUncopyableSettings = false
         hasSetUserVariables = false

@@ -460,6 +460,7 @@ package struct SessionState {
         if let gtid { local.committed(gtid) }
         if statement.classification.mayAdvanceSequence { local.sequenceValues.recordPossibleDraw(at: place) }
         local.recordExecution(statement.classification)
+        local.recordProgress(statement.classification, hasGTID: gtid != nil, hasResultSet: hasResultSet)
         recordDiagnostics(of: statement, hasResultSet: hasResultSet)
     }
 

@@ -415,8 +415,8 @@ struct StatementRunner {
         executor.sharedReads.recordReadSpeed(from: statement, stream, result)
         recordEffects(of: statement, on: connection)
         if scope.localState.recordSuccess(statement.classification, changedSession: stream.changedSession) { connection.residue.needsReset = true }
-        if statement.statement.form.executesStatement, !stream.hasResultSet {
-            scope.localState.recordSuccessWithoutRows(statement.classification, hasGTID: stream.gtid != nil)
+        if statement.statement.form.executesStatement {
+            scope.localState.recordProgress(statement.classification, hasGTID: stream.gtid != nil, hasResultSet: stream.hasResultSet)
         }
         releasePins(after: statement, stream, lease, succeeded: true)
         if facts.contains(.setsReadWriteMode) { connections.makeReadOnlyOnSlave(connection) }
