@@ -52,7 +52,7 @@ class Applications:
         self.machine, self.packages = machine, packages
         # The gateway's socket stands in for /run/mysqld/mysqld.sock, which this machine may use itself.
         self.php: list[object] = ["php", "-d", f"mysqli.default_socket={socket}", "-d", "opcache.enable_cli=1", "-d", "log_errors=1"]
-        self.exceptions = machine.home / "mediawiki-exceptions"
+        self.exceptions = machine.home / "mediawiki-exceptions.log"
 
     def serve(self, name: str, port: int, root: Path, *variables: str) -> str:
         address = f"{self.machine.address}:{port}"
