@@ -41,15 +41,13 @@ extension ClusterTier {
                 for (number, client) in clients.enumerated() { try client.ok("INSERT INTO d.t VALUES (\(10 + number))") }
                 let new = try cluster.waitForLeader()
                 #expect(new !== old)
-                // A split vote uses up an epoch. The markers below show that only one epoch has had a new master.
-                let epoch = try #require(try new.connect().ok(".role").word("epoch").flatMap { Int($0) })
-                #expect(epoch >= 2)
+                #expect(try new.connect().ok(".role").word("epoch") == "2")
                 try old.launch()
                 try old.waitUntilServing()
                 #expect(try old.connect().ok(".role").word("role") == "slave")
                 try requireWhole(cluster)
                 #expect(try old.connect().rows("SELECT v FROM d.t ORDER BY v") == ["0", "1", "10", "11"])
-                #expect(try old.connect().value("SELECT GROUP_CONCAT(epoch) FROM ddbnode.epochs") == "\(epoch)")
+                #expect(try old.connect().value("SELECT GROUP_CONCAT(epoch) FROM ddbnode.epochs") == "2")
             }
         }
 

@@ -252,6 +252,7 @@ package struct LocalState {
         connection.hasWritten = false
         connection.transactionWrites = []
         connection.resources = HeldResources()
+        connection.transactionFeatures = []
         connection.mayHaveAbortedXA = false
         connection.hasEarlySavepoint = false
         hasUncopyableSettings = false

@@ -51,7 +51,7 @@ package struct SessionState {
     package internal(set) var isBoundToMaster = false
     /// Whether the session's transaction waits for the current switchover, after which it is replayed.
     package internal(set) var isHeldForSwitchover = false
-    /// Until a switchover ends this time, the holder of a named lock may begin writes, so that it can finish its work and release the lock.
+    /// Whether the current switchover no longer lets the holder of a named lock begin writes, with which it could finish its work.
     package internal(set) var isLockGraceOver: Bool = false
     /// The time and the random seed that the master gave to the last statement.
     package internal(set) var lastPinnedValues = PinnedValues()
