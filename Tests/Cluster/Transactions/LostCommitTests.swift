@@ -13,7 +13,9 @@ extension ClusterTier {
                 try cluster.master.connect().ok("CREATE DATABASE d")
                 try cluster.master.connect().ok("CREATE TABLE d.t (v BIGINT PRIMARY KEY)")
                 try cluster.waitForSlaves()
-                for round in 0..<3 {
+                // A kill can fall between the commits of all drivers. Such a round is checked too, but does not count.
+                var hitCount = 0
+                for round in 0..<8 where hitCount < 3 {
                     let leader = try cluster.waitForLeader()
                     let load = CommittingLoad(on: cluster.nodes.filter { $0 !== leader }, round: round)
                     try waitUntil("commits go on") { load.count >= 40 }
@@ -23,7 +25,7 @@ extension ClusterTier {
                     try waitUntil("commits go on", within: 60) { load.count >= goal }
                     let told = load.end()
                     #expect(told.unknown.isEmpty, "\(told.unknown)")
-                    #expect(told.answered.contains { $0.from < killedAt && $0.to > killedAt }, "no COMMIT was under way")
+                    if told.answered.contains(where: { $0.from < killedAt && $0.to > killedAt }) { hitCount += 1 }
                     let there = Set(
                         try cluster.waitForLeader().connect().run("SELECT v FROM d.t").rows.compactMap { $0.first.flatMap { $0 }.flatMap { Int($0) } }
                     )
@@ -32,6 +34,7 @@ extension ClusterTier {
                     try leader.waitUntilServing()
                     try cluster.requireSameEverywhere()
                 }
+                #expect(hitCount == 3, "too few kills fell into a COMMIT")
             }
         }
     }
