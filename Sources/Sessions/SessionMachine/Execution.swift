@@ -19,6 +19,8 @@ package struct Execution {
     var commitID: TransactionID?
     /// For execution on the master: whether the statement may be sent again if its reply is lost.
     var isIdempotent = false
+    /// For execution on the master: whether the client gives up its only named lock, so that it no longer depends on that lock.
+    package internal(set) var releasesLastLock: Bool = false
     var consistency = ReadConsistency.session
 }
 

@@ -177,6 +177,7 @@ final class StatementDriver {
 
     private func execute(_ execution: Execution) {
         scope.replies.willExecute(execution, scope)
+        if execution.releasesLastLock { replayer.lastLockReleaseBegan() }
         countExecution()
         executor(at: execution.location).execute(execution, done: executionEnded)
     }

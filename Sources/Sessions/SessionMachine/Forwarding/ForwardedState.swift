@@ -23,6 +23,9 @@ package struct ForwardedState {
     /// Whether state was lost with the connection and no reply has reported that yet.
     var isLossUnreported = false
 
+    /// The name of the session's named lock, if it can have no other and has acquired this one only once.
+    var soleLockName: [UInt8]?
+
     /// Whether reads must go to the master too, because only the master has the session's state.
     var isPinnedToMaster: Bool { isLossUnreported || isAutocommitOff || !masterOnlyPins.isEmpty }
     /// The state that exists on the master only. `.lastValues` is left out, because it affects only the statements that read those values.
@@ -32,7 +35,20 @@ package struct ForwardedState {
     /// Whether the master may have an insert ID, a sequence value or a GTID of this session.
     var mayHaveLastValues: Bool { lastWritePosition > .start || pins.contains(.lastValues) }
 
+    /// Notes a statement about named locks before it is sent. Returns whether it releases the session's only lock.
+    ///
+    /// - Parameter call: nil if the statement is not a plain call.
+    mutating func willUseLocks(_ call: PlainLockCall?) -> Bool {
+        let held: [UInt8]? = soleLockName.take()
+        if case .acquire(let name, _)? = call, !pins.contains(.advisoryLocks) { soleLockName = name }
+        guard held != nil, call == .release(name: held) else { return false }
+        // The master's next report corrects this if the statement fails.
+        pins.remove(.advisoryLocks)
+        return true
+    }
+
     mutating func connectionClosed() {
+        soleLockName = nil
         pins = []
         lexicalMode = nil
         preparedStatements = PreparedStatements()

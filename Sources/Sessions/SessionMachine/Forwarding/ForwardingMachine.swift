@@ -424,6 +424,8 @@ package struct ForwardingMachine {
         forgetSettings()
         session.settings = settings
         unrecordedLostPins = []
+        // A replay begins only if the client holds no lock, so any lock is the replay's own.
+        hasLostNamedLocks = false
         dropExchange()
     }
 
@@ -432,6 +434,8 @@ package struct ForwardingMachine {
         unrecordedLostPins = lostOtherState ? .unknownState : []
         session.isLossUnreported = lostOtherState
     }
+
+    mutating func willUseLocks(_ call: PlainLockCall?) -> Bool { session.willUseLocks(call) }
 
     mutating func autocommitChanged(isOff: Bool) { session.isAutocommitOff = isOff }
 

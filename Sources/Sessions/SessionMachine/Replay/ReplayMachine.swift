@@ -67,7 +67,7 @@ package struct ReplayMachine {
     package var isRecording: Bool { if case nil = record { false } else { true } }
 
     /// Whether the transaction could be replayed if its master were replaced at this moment.
-    package var canSurviveSwitchover: Bool { record != nil && (request == nil || !hasExecuted || isRequestRepeatable) }
+    package var canSurviveSwitchover: Bool { record?.holdsNamedLocks == false && (request == nil || !hasExecuted || isRequestRepeatable) }
 
     private var isRequestRepeatable: Bool {
         guard let request, let kind = statement?.classification else { return false }
@@ -107,6 +107,8 @@ package struct ReplayMachine {
         if case .replaying(index: 0) = phase { record?.masterGeneration = masterGeneration }
     }
 
+    package mutating func lastLockReleaseBegan() { if case .running = phase { record?.holdsNamedLocks = false } }
+
     /// Returns nil if the reply is complete, and there is nothing else to do.
     package mutating func statementEnded(
         _ reply: ReplySummary, _ values: PinnedValues, _ state: borrowing SessionState, _ node: NodeConditions, nowMs: Int
@@ -130,7 +132,7 @@ package struct ReplayMachine {
             // A transaction that has not written has nothing to commit.
             let commitsNothing = classification?.transactionVerb == .commit(chain: false) && record?.mayHaveWritten == false
             let isSafe = isRequestRepeatable || error.isRolledBack || commitsNothing && classification?.statementCount == 1
-            guard isSafe, !state.isForwarded, classification?.rollsBack == false else { return giveUp(error) }
+            guard isSafe, !state.isForwarded, classification?.rollsBack == false, record?.holdsNamedLocks != true else { return giveUp(error) }
             return awaitChange(error, node, nowMs: nowMs)
         }
     }
@@ -138,6 +140,7 @@ package struct ReplayMachine {
     private mutating func extendRecord(_ reply: ReplySummary, _ values: PinnedValues, _ state: borrowing SessionState) {
         guard isRecording, let request else { return }
         guard state.hasReplayableTransaction else { return record = nil }
+        record?.holdsNamedLocks = state.mayHoldNamedLocks
         guard hasExecuted, !request.form.isPreparation, let kind = statement?.classification else { return }
         record?.lastInsertID = state.local.lastInsertID
         var values = values
@@ -154,7 +157,9 @@ package struct ReplayMachine {
 
     /// Begins a replay at once if an idle session's transaction is lost, before other transactions take its locks and its insert IDs.
     package mutating func masterChanged(isTransactionLost: Bool, _ node: NodeConditions) -> [Action] {
-        guard case .idle = phase, isTransactionLost, let record, record.masterGeneration != node.masterGeneration else { return [] }
+        guard case .idle = phase, isTransactionLost, let record, record.masterGeneration != node.masterGeneration, !record.holdsNamedLocks else {
+            return []
+        }
         attemptCount = 0
         return beginReplay()
     }

@@ -38,6 +38,8 @@ package struct TransactionRecord {
     var masterGeneration: Int
     /// The session's LAST_INSERT_ID() after the last recorded statement.
     var lastInsertID: UInt64
+    /// Whether the client relies on a named lock. Another client may get that lock before a replay does, so none may begin.
+    var holdsNamedLocks: Bool = false
     private(set) var entries: [Entry] = []
     /// It is false only if the server has reported that the transaction wrote nothing.
     private(set) var mayHaveWritten: Bool = false
@@ -115,6 +117,7 @@ extension Classification {
     private static let recordableFacts: SessionFacts = [
         .callsFunction, .callsSleepOrBenchmark, .readsLastInsertID, .setsLastInsertID, .readsConnectionID, .readsDiagnostics, .countsFoundRows,
         .readsUserVariable, .advancesSequence, .readsLastSequenceValue, .setsForStatement, .listsVariables, .readsNamedLocks,
+        .advisoryLock,
     ]
 
     var beginsTransaction: Bool { if case .begin? = transactionVerb { statementCount == 1 } else { false } }
@@ -123,7 +126,7 @@ extension Classification {
     /// Whether the statement is known to have left no state besides its transaction, and to have committed nothing without saying so.
     func leavesOnlyTransaction(succeeded: Bool) -> Bool {
         if endsTransaction || beginsTransaction { return statementCount == 1 && (succeeded || rollsBack) }
-        return isRecordable && !mayCommitTransaction
+        return isRecordable && !mayCommitTransaction && !sessionFacts.contains(.advisoryLock)
     }
 
     /// Whether the statement means the same when it runs again later. A consistent snapshot does not, because it names a moment.

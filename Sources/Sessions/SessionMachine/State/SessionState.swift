@@ -352,7 +352,13 @@ package struct SessionState {
         return localPins.union(forwarding.session.masterOnlyPins).subtracting(.autocommitOff)
     }
 
-    var hasReplayableTransaction: Bool { !uncopiedPins.isEmpty && uncopiedPins.isSubset(of: [.transaction, .nextTransaction]) }
+    /// A record begins without named locks, so a replay acquires any that the session has.
+    var hasReplayableTransaction: Bool {
+        let pins: PinReasons = uncopiedPins.subtracting(.advisoryLocks)
+        return !pins.isEmpty && pins.isSubset(of: [.transaction, .nextTransaction])
+    }
+
+    var mayHoldNamedLocks: Bool { local.pins.contains(.advisoryLocks) || forwarding.session.pins.contains(.advisoryLocks) }
 
     /// The server's report on the open transaction.
     var transactionWrites: TransactionWrites { lastRanOnMaster ? forwarding.session.transactionWrites : local.transactionWrites }
@@ -513,6 +519,11 @@ package struct SessionState {
         let affectsOnlySession: Bool =
             statement.changesOnlySession || kind.statementCount == 1 && (kind.beginsWriteTransaction || kind.transactionVerb == .commit(chain: false))
         execution.isIdempotent = isPreparation || kind.isPlainRead || affectsOnlySession && !forwarding.session.pins.contains(.transaction)
+        if kind.sessionFacts.contains(.advisoryLock), statement.form.executesStatement {
+            let call: PlainLockCall? = PlainLockCall(statement.sql, kind, mode: lexicalModes(local: context.connection.lexicalMode).primary)
+            execution.releasesLastLock = forwarding.willUseLocks(call)
+            execution.isIdempotent = call != nil
+        }
         if let id {
             execution.precedingSteps = [.transactionID(id)]
         } else if isDriverClient, !isPreparation, kind.transactionVerb == .commit(chain: false), kind.statementCount == 1 {

@@ -12,6 +12,8 @@ import Telemetry
 
 /// Passes a session's replies on to its client, and records each statement's duration and row count.
 final class MeasuredReplies: ReplySink {
+    private static let nullMarker: UInt8 = 0xfb
+
     var clientSink: any ReplySink
     /// The statement that is answered next.
     var currentStatement: MeasuredStatement?
@@ -28,6 +30,8 @@ final class MeasuredReplies: ReplySink {
     private var summary: ReplySummary = ReplySummary()
     /// The master never replays a forwarded session, so it needs no checksum of its rows.
     var checksRows: Bool = true
+    /// Whether the current summary covers only whether a text row's value is NULL, because any other value is a reading of the clock.
+    var checksOnlyForNull: Bool = false
     /// Whether the current statement is a replay, whose reply the client has already.
     var isMuted = false
     /// Whether the last reply was an error or had warnings.
@@ -100,7 +104,7 @@ final class MeasuredReplies: ReplySink {
 
     /// Ends the summary. It is empty if none was begun.
     func takeSummary() -> ReplySummary {
-        defer { isSummarizing = false }
+        defer { (isSummarizing, checksOnlyForNull) = (false, false) }
         return isSummarizing ? summary : ReplySummary()
     }
 
@@ -134,14 +138,14 @@ final class MeasuredReplies: ReplySink {
                 capture?.row.append($0.map { String(decoding: $0, as: UTF8.self) })
             }
         }
-        guard summarize(row.payload) else { return }
+        guard checksOnlyForNull ? summarize(6, row.payload.first == Self.nullMarker ? 0 : 1) : summarize(row.payload) else { return }
         currentRun.rowCount &+= 1
         guard let filtered = endpointFilter?.rewrittenRow(row.payload) else { return clientSink.row(row) }
         filtered.withUnsafeBytes { clientSink.row(ResultRow(payload: $0)) }
     }
 
     func rows(_ rows: RowPackets) {
-        guard capture == nil, endpointFilter == nil, !isMuted else { return rows.forEach { row(ResultRow(payload: $0)) } }
+        guard capture == nil, endpointFilter == nil, !isMuted, !checksOnlyForNull else { return rows.forEach { row(ResultRow(payload: $0)) } }
         if isSummarizing, checksRows {
             var checksum: UInt64 = summary.checksum
             rows.forEach { checksum = Digests.xxh3($0, seed: checksum) }

@@ -11,6 +11,8 @@ final class TransactionReplayer {
     private unowned let driver: StatementDriver
     private var machine = ReplayMachine()
     private var timer: TimerID?
+    /// The statement at which a replay has arrived, which explains its failure.
+    private var lastReplayed: MeasuredStatement?
 
     init(_ scope: SessionScope, _ driver: StatementDriver) {
         self.scope = scope
@@ -29,8 +31,16 @@ final class TransactionReplayer {
     func classified(_ statement: Statement?, mode: LexicalMode) {
         guard scope.state.isDriverClient else { return }
         if let statement { inPlace(&scope.state) { machine.classified(statement, $0, mode: mode, environment.conditions) } }
-        if inPlace(&machine, { $0.isRecording }), !scope.replies.isSummarizing { scope.replies.beginSummary() }
+        if scope.replies.isMuted, let statement { lastReplayed?.setClassification(as: statement.classification, in: mode) }
+        guard inPlace(&machine, { $0.isRecording }) else { return }
+        if !scope.replies.isSummarizing { scope.replies.beginSummary() }
+        guard let statement, statement.classification.sessionFacts.contains(.advisoryLock), statement.form.isText,
+            case .acquire(_, returnsTime: true)? = PlainLockCall(statement.sql, statement.classification, mode: mode)
+        else { return }
+        scope.replies.checksOnlyForNull = true
     }
+
+    func lastLockReleaseBegan() { machine.lastLockReleaseBegan() }
 
     func executionBegan() { machine.executionBegan(masterGeneration: environment.conditions.masterGeneration) }
 
@@ -78,14 +88,17 @@ final class TransactionReplayer {
         case .replay(let entry):
             scope.replies.beginSummary()
             scope.replies.isMuted = true
+            lastReplayed = MeasuredStatement(entry.sql)
             driver.submit(entry.sql, entry.form, number: 0, RunOptions(pinnedValues: entry.values, isRepetition: !entry.isConfirmed))
         case .resume(let request, let isRepetition):
             driver.submit(request.sql, request.form, number: request.number, RunOptions(isRepetition: isRepetition))
         case .abandon(let error): scope.state.transactionAbandoned(with: error)
         case .recordResult(let isCompleted):
             environment.meter.addReplay(isCompleted: isCompleted)
-            environment.log.info(
-                isCompleted ? "a transaction was replayed" : "a transaction could not be replayed", ["session": "\(scope.id.rawValue)"])
+            defer { lastReplayed = nil }
+            if isCompleted { return environment.log.info("a transaction was replayed", ["session": "\(scope.id.rawValue)"]) }
+            environment.log.notice(
+                "a transaction could not be replayed", ["session": "\(scope.id.rawValue)", "statement": lastReplayed?.digestText() ?? "-"])
         case .send(let error): scope.replies.failed(error)
         case .finish(let hasAnswered): if hasAnswered { driver.pipeline?.requestAnswered() } else { driver.pipeline?.replayEnded() }
         }

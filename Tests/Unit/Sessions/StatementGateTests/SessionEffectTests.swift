@@ -47,6 +47,21 @@ import Testing
 
     @Test(
         arguments: [
+            ("SELECT GET_LOCK('a', -1) AS got", .acquire(name: [0x61], returnsTime: false)),
+            ("DO GET_LOCK(?, ?)", .acquire(name: nil, returnsTime: false)), ("SELECT /* c */ RELEASE_LOCK('a') r;", .release(name: [0x61])),
+            ("SELECT IF(GET_LOCK('a',0.5),UNIX_TIMESTAMP(SYSDATE(6)),NULL) AS acquired", .acquire(name: [0x61], returnsTime: true)),
+            ("SELECT IF(GET_LOCK('a', 0), UUID(), NULL)", nil), ("SELECT IF(GET_LOCK('a', 0), SYSDATE(), 0)", nil),
+            ("SELECT IF(GET_LOCK('a', 0) = 0, SYSDATE(), NULL)", nil), ("SELECT IF(RELEASE_LOCK('a'), SYSDATE(), NULL)", nil),
+            ("SELECT GET_LOCK('a' 'b', 0)", nil), ("SELECT GET_LOCK(f(), 0)", nil), ("SELECT GET_LOCK('a', (SELECT v FROM t))", nil),
+            ("SELECT GET_LOCK('a', 0) FROM t", nil), ("SELECT GET_LOCK('a', 0) INTO @v", nil), ("SELECT RELEASE_LOCK('a'); DO 1", nil),
+            ("SELECT RELEASE_LOCK()", nil), ("SELECT RELEASE_ALL_LOCKS()", nil), ("SELECT IF(GET_LOCK('a', 0))", nil),
+        ] as [(String, PlainLockCall?)])
+    func `a plain call of a lock function has nothing but constants`(_ sql: String, _ expected: PlainLockCall?) throws {
+        #expect(PlainLockCall(Array(sql.utf8), try kind(sql), mode: .standard) == expected)
+    }
+
+    @Test(
+        arguments: [
             ("SELECT connection_id()", "SELECT CAST(7 AS UNSIGNED) AS `connection_id()`"),
             (
                 "SELECT CONNECTION_ID() id, 1 + CONNECTION_ID() FROM t",

@@ -1,0 +1,90 @@
+import ClusterHarness
+import Glibc
+import Testing
+
+extension ClusterTier {
+    /// A change of master costs a session only the named locks that its client still relies on.
+    @Suite struct NamedLockReplayTests {
+        private static let schema = ["CREATE TABLE k (id INT PRIMARY KEY, v INT)", "INSERT INTO k SELECT seq, 0 FROM seq_1_to_20"]
+
+        /// MediaWiki takes its locks like this.
+        private func acquire(_ name: String) -> String { "SELECT IF(GET_LOCK('\(name)',0),UNIX_TIMESTAMP(SYSDATE(6)),NULL) AS acquired" }
+        private func release(_ name: String) -> String { "SELECT RELEASE_LOCK('\(name)') AS released" }
+        private func update(_ id: Int) -> String { "UPDATE k SET v = v + 1 WHERE id = \(id)" }
+
+        private func driver(_ node: NodeProcess, after statements: String...) throws -> Driver {
+            let driver = try Driver(node, database: "d")
+            for sql in statements { try driver.run(sql) }
+            return driver
+        }
+
+        @Test(arguments: ["kill", "database", "switchover"])
+        func `a transaction is replayed if it has released its locks, and only then`(_ change: String) throws {
+            try Cluster.runWithSchema(Self.schema) { cluster in
+                let nodes = Array((change == "kill" ? Array(cluster.slaves) : cluster.nodes).enumerated())
+                let released = try nodes.map { try driver($1, after: "BEGIN", acquire("r\($0)"), update(1 + $0), release("r\($0)")) }
+                // A switchover would wait for these.
+                let holders = change == "switchover" ? [] : try nodes.map { try driver($1, after: "BEGIN", acquire("h\($0)"), update(11 + $0)) }
+                let differing = try driver(cluster.slave(2), after: "BEGIN", acquire("d"), "SELECT UUID()", release("d"))
+                switch change {
+                case "kill": try cluster.replaceMaster()
+                case "database":
+                    try cluster.master.killDatabase()
+                    try waitUntil("another epoch") { cluster.leader?.standing?.epoch ?? 0 > 1 }
+                default: try Driver(cluster.master).run(".switchover")
+                }
+                for driver in released { try driver.run("COMMIT") }
+                for holder in holders {
+                    #expect(throws: DriverError.self) { try holder.run("COMMIT") }
+                    #expect(throws: DriverError.self) { try holder.ping() }
+                }
+                try differing.refused(1213, "COMMIT")
+                #expect(try differing.run("SELECT SUM(v), MAX(id * v) FROM k FOR UPDATE") == ["\(nodes.count)|\(nodes.count)"])
+                #expect(try differing.run("SELECT GET_LOCK('d', 10), GET_LOCK('r0', 10), GET_LOCK('h0', 10)") == ["1|1|1"])
+            }
+        }
+
+        @Test func `a replay fails if an acquisition has another result than in its first run`() throws {
+            try Cluster.runWithSchema(Self.schema) { cluster in
+                let blocker = try driver(cluster.slave(1), after: acquire("a"))
+                let client = try driver(cluster.slave(2), after: "BEGIN", update(1), acquire("a"), "DO RELEASE_ALL_LOCKS()")
+                try blocker.run(release("a"))
+                try cluster.replaceMaster()
+                try client.refused(1213, "COMMIT")
+                #expect(try blocker.run("SELECT SUM(v) FROM k") == ["0"])
+            }
+        }
+
+        @Test func `an acquisition in flight is sent again, and so is the release of a session's only lock`() throws {
+            try Cluster.runWithSchema(Self.schema, ["failover": #"{"mode": "automatic", "clientWaitMs": 30000}"#]) { cluster in
+                try waitUntil("all vote") { try cluster.nodes.allSatisfy { try $0.status("members") == "1=voter 2=voter 3=voter" } }
+                let node = cluster.slave(2)
+                let cases: [(driver: Driver, sql: String, reply: String?)] = [
+                    (try driver(node, after: update(1)), "SELECT GET_LOCK('a', 0)", "1"),
+                    // The reply is NULL, which says that the lock was gone.
+                    (try driver(node, after: acquire("b")), release("b"), "-"),
+                    (try driver(node, after: "BEGIN", acquire("c"), update(2)), release("c"), "1"),
+                    (try driver(node, after: acquire("d"), acquire("d")), release("d"), nil),
+                    (try driver(node, after: acquire("e"), acquire("f")), release("f"), nil),
+                    (try driver(node, after: acquire("g")), release("other"), nil),
+                    (try driver(node, after: acquire("h")), "SELECT GET_LOCK('i', 0)", nil),
+                    (try driver(node, after: "BEGIN", acquire("j")), update(3), nil),
+                    (try driver(node, after: acquire("k"), "BEGIN", update(4)), release("k"), "1213"),
+                ]
+                try cluster.master.hold()
+                let replies = cases.map { each in
+                    nonisolated(unsafe) let driver = each.driver
+                    let sql = each.sql
+                    return Background { () -> String? in
+                        do throws(DriverError) { return try driver.run(sql).first } catch { return (try? driver.ping()).map { "\(error.number)" } }
+                    }
+                }
+                let received = try replies.map { try $0.value(within: 60) }
+                #expect(received == cases.map(\.reply))
+                try cases[2].driver.run("COMMIT")
+                #expect(try cases[0].driver.run("SELECT GROUP_CONCAT(id ORDER BY id), IS_FREE_LOCK('c') FROM k WHERE v = 1") == ["1,2|1"])
+                cluster.master.signal(SIGCONT)
+            }
+        }
+    }
+}
