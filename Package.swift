@@ -58,7 +58,7 @@ func tests(_ path: String, _ imports: [String], exclude: [String] = [], resource
         swiftSettings: settings)
 }
 
-func library(_ path: String, pkgConfig: String, apt: String) -> Target {
+func library(_ path: String, pkgConfig: String?, apt: String) -> Target {
     .systemLibrary(name: name(path), path: path, pkgConfig: pkgConfig, providers: [.apt([apt])])
 }
 
@@ -242,7 +242,8 @@ let product: [Target] = [
     module("Sources/Platform/TLS", ["COpenSSL", "Digests", "EventLoop", "NodeConfig"]),
     .target(name: "CSystem", path: "Sources/Platform/C/CSystem"),
     library("Sources/Platform/C/CEdit", pkgConfig: "libedit", apt: "libedit-dev"),
-    library("Sources/Platform/C/CCurl", pkgConfig: "libcurl", apt: "libcurl4-openssl-dev"),
+    // pkg-config would link the library, which is loaded on first use.
+    library("Sources/Platform/C/CCurl", pkgConfig: nil, apt: "libcurl4-openssl-dev"),
     library("Sources/Platform/C/CZstd", pkgConfig: "libzstd", apt: "libzstd-dev"),
     library("Sources/Platform/C/CMariaDB", pkgConfig: "libmariadb", apt: "libmariadb-dev"),
     library("Sources/Platform/C/COpenSSL", pkgConfig: "openssl", apt: "libssl-dev"),

@@ -25,12 +25,12 @@ final class HTTPClient: Sendable {
 
     /// A handle keeps its connection open between requests.
     private final class Handle: @unchecked Sendable {
-        let curl: UnsafeMutableRawPointer? = curl_easy_init()
+        let curl: UnsafeMutableRawPointer? = ddb_curl_create()
         var body: [UInt8] = []
-        deinit { curl_easy_cleanup(curl) }
+        deinit { ddb_curl_destroy(curl) }
     }
 
-    private static let isCurlReady: Bool = curl_global_init(Int(CURL_GLOBAL_ALL)) == CURLE_OK
+    private static let loadProblem: String? = ddb_curl_load().map { String(cString: $0) }
 
     private let caFile: String?
     private let idle: Mutex<[Handle]> = Mutex([])
@@ -39,14 +39,16 @@ final class HTTPClient: Sendable {
 
     /// A failure is transient unless it concerns certificates.
     func perform(_ request: Request) throws(OperationFailure) -> Response {
-        guard Self.isCurlReady else { throw OperationFailure("libcurl cannot be initialized") }
+        if let problem = Self.loadProblem {
+            throw OperationFailure("libcurl cannot be loaded (\(problem)); install the package libcurl4")
+        }
         let handle: Handle = idle.withLock { $0.popLast() } ?? Handle()
         defer {
             handle.body = []
             idle.withLock { $0.append(handle) }
         }
         let code: CURLcode = perform(request, on: handle)
-        let reason: String = String(cString: curl_easy_strerror(code))
+        let reason: String = String(cString: ddb_curl_reason(code))
         switch code {
         case CURLE_OK: return Response(status: ddb_curl_status(handle.curl), body: handle.body)
         case CURLE_PEER_FAILED_VERIFICATION, CURLE_SSL_CACERT_BADFILE:
@@ -59,10 +61,10 @@ final class HTTPClient: Sendable {
 
     private func perform(_ request: Request, on handle: Handle) -> CURLcode {
         let lines: [String] = request.headers.map { "\($0): \($1)" } + ["Expect:"]
-        let list: UnsafeMutablePointer<curl_slist>? = lines.reduce(nil) { curl_slist_append($0, $1) }
+        let list: UnsafeMutablePointer<curl_slist>? = lines.reduce(nil) { ddb_curl_append($0, $1) }
         let curl: UnsafeMutableRawPointer? = handle.curl
-        defer { curl_slist_free_all(list) }
-        curl_easy_reset(curl)
+        defer { ddb_curl_free_list(list) }
+        ddb_curl_reset(curl)
         ddb_curl_pointer(curl, CURLOPT_URL, request.url)
         ddb_curl_pointer(curl, CURLOPT_CUSTOMREQUEST, request.method)
         ddb_curl_pointer(curl, CURLOPT_HTTPHEADER, list)
@@ -81,11 +83,11 @@ final class HTTPClient: Sendable {
             handle.body += UnsafeRawBufferPointer(start: bytes, count: count)
             return count
         }
-        guard let body = request.body else { return curl_easy_perform(curl) }
+        guard let body = request.body else { return ddb_curl_perform(curl) }
         return body.withUnsafeBytes { bytes in
             ddb_curl_number(curl, CURLOPT_POSTFIELDSIZE, bytes.count)
             ddb_curl_pointer(curl, CURLOPT_POSTFIELDS, bytes.baseAddress)
-            return curl_easy_perform(curl)
+            return ddb_curl_perform(curl)
         }
     }
 }
