@@ -12,7 +12,8 @@ default() { is_set "$1" || export "$1=$2"; }
 if [ -z "${DDBNODE_CONFIG:-}" ] && [[ " $* " != *" --config"* ]]; then
     default DDBNODE_DATA /var/lib/ddbnode/data
     default DDBNODE_HTTP_LISTEN 0.0.0.0:7201
-    if [ "${DDBNODE_ROLE:-}" = gateway ] || [[ " $* " =~ \ --role[=\ ]gateway\  ]]; then
+    role=${DDBNODE_ROLE:-$(cat "${DDBNODE_ROLE_FILE:-/dev/null}" 2>/dev/null || true)}
+    if [ "$role" = gateway ] || [[ " $* " =~ \ --role[=\ ]gateway\  ]]; then
         default DDBNODE_MYSQL_SOCKET /run/mysqld/mysqld.sock
         exec ddbnode --no-console "$@"
     fi
@@ -27,7 +28,7 @@ if [ -z "${DDBNODE_CONFIG:-}" ] && [[ " $* " != *" --config"* ]]; then
         default DDBNODE_LISTEN 0.0.0.0:7001
         default DDBNODE_ADVERTISE "$HOSTNAME:7001"
     fi
-    if [ "${DDBNODE_ROLE:-}" != witness ]; then
+    if [ "$role" != witness ]; then
         default DDBNODE_AUTHENTICATION accounts
         default DDBNODE_MYSQL_MASTER_LISTEN 0.0.0.0:3306
         default DDBNODE_MYSQL_LISTEN 0.0.0.0:7101

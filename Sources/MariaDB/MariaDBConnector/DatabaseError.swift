@@ -15,6 +15,9 @@ package struct DatabaseError: Error, Hashable, Sendable, CustomStringConvertible
         self.message = message
     }
 
+    /// ER_NO_SUCH_TABLE, ER_BAD_DB_ERROR
+    package var isMissingTable: Bool { number == 1146 || number == 1049 }
+
     init(_ mysql: UnsafeMutablePointer<MYSQL>) {
         self.init(
             number: mysql_errno(mysql), state: String(cString: mysql_sqlstate(mysql)), message: Array(String(cString: mysql_error(mysql)).utf8))

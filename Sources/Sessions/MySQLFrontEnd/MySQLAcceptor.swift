@@ -29,7 +29,7 @@ package struct MySQLAcceptor {
         guard node.gateway?.slot == nil, !node.isStopping, !DescriptorReserve.isReserved(descriptor) else {
             return serve(descriptor, onMasterPort: true)
         }
-        guard node.hasServedClients, EventLoop.nowMs() < deadlineMs, service.waitingConnectionCount < node.settings.limits.connectionsMax else {
+        guard node.hasServedClients, EventLoop.nowMs() < deadlineMs, service.hasRoomToWait else {
             return rejectConnection(Channel(service.environment.loop, descriptor), .noMasterForLogin(node.noMasterReason))
         }
         service.waitingConnectionCount += 1

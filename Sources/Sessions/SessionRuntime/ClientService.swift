@@ -41,6 +41,9 @@ package final class ClientService {
 
     package var hasFreeSlot: Bool { slots.clientCount < limits.connectionsMax }
 
+    /// Each loop has an equal share of the limit.
+    package var hasRoomToWait: Bool { waitingConnectionCount * slots.loopCount < limits.connectionsMax }
+
     /// The error for a client that is turned away.
     package func admissionError(_ shortage: ResourceShortages.Kind) -> ReplyError {
         let message =

@@ -124,7 +124,8 @@ package import SystemIO
         return String(cString: resolved)
     }
 
-    private static func acquireLock(_ path: String) throws(Problem) -> Int32 {
+    /// Returns a descriptor that holds the directory's lock until it is closed.
+    package static func acquireLock(_ path: String) throws(Problem) -> Int32 {
         let file = path + "/node.lock"
         let descriptor = Glibc.open(file, O_RDWR | O_CREAT | O_CLOEXEC, 0o600)
         guard descriptor >= 0 else { throw .system(SystemError("open \(file)")) }

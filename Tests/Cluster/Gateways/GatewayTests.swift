@@ -71,6 +71,8 @@ extension ClusterTier {
                 let seed = cluster.slave(1)
                 try startGateway(machines, port: port, through: seed)
                 try Driver(socket: nil, port: port).run("DO 1")
+                try machines.start("twin", [], ["--role", "gateway", "--master", "127.0.0.1:\(seed.port)", "--mysql-listen", "127.0.0.2:\(port)"])
+                #expect(try machines.waitForEnd("twin") == 2 && machines.log("twin").contains("used by another running ddbnode"))
                 machines.kill("gateway")
                 seed.kill()
                 try startGateway(machines, port: port, through: seed, waitMs: 1000)

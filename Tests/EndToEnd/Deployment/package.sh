@@ -15,6 +15,9 @@ sed -i 's/^Version: .*/&.1/' "$work/next/DEBIAN/control"
 dpkg-deb -Znone --build "$work/next" "$work/db1/root/next.deb" >/dev/null
 cp "$PACKAGE" "$work/db1/root/ddbnode.deb"
 cp "${PACKAGE/ddbnode_/ddbnode-gateway_}" "$work/db4/root/ddbnode.deb"
+# This machine has had the node's package, which was removed but not purged.
+cp "$PACKAGE" "$work/db4/root/node.deb"
+chroot "$work/db4" env -u TMPDIR sh -c 'dpkg --force-depends -i /root/node.deb && dpkg -r ddbnode' >"$work/install.log" 2>&1 || fail "the package could not be removed"
 for machine in "$work/db1" "$work/db4"; do
     chroot "$machine" env -u TMPDIR DEBIAN_FRONTEND=noninteractive \
         sh -c 'apt-get update && apt-get install -y --no-install-recommends /root/ddbnode.deb mariadb-client-core' \
@@ -77,6 +80,7 @@ for host in localhost 127.0.0.1; do expect 1 through_gateway $host; done
 expect 'forwards to the master' on 4 ddbnode status
 expect 10.77.0.4 on 1 ddbnode status
 expect 'systemctl restart ddbnode' on 4 dpkg -i /root/ddbnode.deb
+on 4 sh -c 'dpkg --purge ddbnode && systemctl --quiet is-enabled ddbnode'
 # A boot empties /run.
 on 4 sh -c 'systemctl stop ddbnode && rm -r /run/mysqld && systemctl start ddbnode'
 expect 1 through_gateway localhost

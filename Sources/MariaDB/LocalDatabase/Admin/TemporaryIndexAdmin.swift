@@ -62,9 +62,6 @@ package struct TableKeys: Equatable, Sendable {
     /// A drop that waits this long for its lock is one for which `BlockingReaderAdmin` may end readers.
     package nonisolated static let urgentWaitSeconds: Int = 86_400
 
-    /// ER_BAD_DB_ERROR, ER_NO_SUCH_TABLE
-    private static let missingTableErrorNumbers: Set<UInt32> = [1049, 1146]
-
     let connection: ControlConnection
 
     /// Calls `done` with nil if the table cannot be examined.
@@ -97,7 +94,7 @@ package struct TableKeys: Equatable, Sendable {
 
     package func drop(on name: TableMap.Name, waitSeconds: Int, done: @escaping Completion) {
         connection.query("\(Self.alter(name, waitSeconds: waitSeconds)) DROP INDEX IF EXISTS \(TemporaryIndex.name)") { result in
-            if case .failure(let error) = result, !Self.missingTableErrorNumbers.contains(error.number) { return done(.failure(error)) }
+            if case .failure(let error) = result, !error.isMissingTable { return done(.failure(error)) }
             done(.success(()))
         }
     }

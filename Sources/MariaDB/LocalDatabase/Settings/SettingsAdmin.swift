@@ -7,10 +7,8 @@ package import StatementGate
 ///
 /// Its writes wait for a quorum like any others, so it has its own connection.
 @LoopActor package final class SettingsAdmin {
-    /// ER_NO_SUCH_TABLE and ER_BAD_DB_ERROR.
-    private static let missingTableErrorNumbers: Set<UInt32> = [1146, 1049]
     /// These include ER_TABLEACCESS_DENIED_ERROR, for an external server's account that lacks the grant.
-    private static let absentTableErrorNumbers: Set<UInt32> = missingTableErrorNumbers.union([1142])
+    private static let absentTableErrorNumbers: Set<UInt32> = [1146, 1049, 1142]
 
     package private(set) var applied = StoredSettings()
     /// The server's message for each setting that it has refused.
@@ -78,7 +76,7 @@ package import StatementGate
     /// The first revocation creates the table. One that the account may not read does not count as empty.
     package func readRevokedKeys(_ done: @escaping LocalDatabase.ResultHandler<Set<String>>) {
         connection.query("SELECT id FROM ddbnode.revoked_keys") { result in
-            if case .failure(let error) = result, Self.missingTableErrorNumbers.contains(error.number) { return done(.success([])) }
+            if case .failure(let error) = result, error.isMissingTable { return done(.success([])) }
             done(result.map { Set($0.rows.compactMap { $0.first ?? nil }) })
         }
     }

@@ -241,7 +241,7 @@ extension Gateway: SessionDelegate, AdminHandler, PeerConnectionHandler {
         let fields: [StatusField] = [
             StatusField("role", "gateway"), StatusField("cluster", settings.cluster.name), StatusField("master", facts.masterDescription),
             StatusField("key", keys.first?.id ?? "-"), StatusField("version", DDBVersion.text),
-            StatusField("clients", clients.sharedState.slots.clientCount), StatusField("health", value: .health(health)),
+            StatusField("clients", max(0, clients.sharedState.slots.clientCount - 1)), StatusField("health", value: .health(health)),
         ]
         done(.success(.status(fields)))
     }

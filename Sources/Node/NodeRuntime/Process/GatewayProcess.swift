@@ -23,6 +23,7 @@ import TextFrontEnd
     private let loop: EventLoop
     private let log: NodeLog
     private let directory: String
+    private let lockDescriptor: Int32
     private let gateway: Gateway
     private let mysql: ProtocolListeners, http: ProtocolListeners
     private var operatorListener: Listener?
@@ -51,6 +52,9 @@ import TextFrontEnd
         }
         guard !FileIO.exists(directory + "/" + StartFiles.state) else {
             throw StartProblem(explanation: "\(directory) is the data directory of a node; choose another with --data", code: ExitCode.usage)
+        }
+        do throws(NodeDirectory.Problem) { lockDescriptor = try NodeDirectory.acquireLock(directory) } catch {
+            throw StartProblem(explanation: "\(error)", code: ExitCode.usage)
         }
         gateway = Gateway(loop, try ClientThreads(settings), settings, directory: directory, instance: try Digests.randomHex(16), log: log)
         mysql = ProtocolListeners(.mysql, loop, log, gateway.clients)
@@ -135,6 +139,8 @@ import TextFrontEnd
         gateway.own.isDraining = true
         mysql.close()
         operatorListener?.close()
+        // A successor may start while this gateway drains.
+        close(lockDescriptor)
         drain(untilMs: EventLoop.nowMs() + gateway.settings.shutdown.drainTimeoutMs)
     }
 

@@ -285,7 +285,7 @@ struct TransactionIDRecorder {
         case .database(let error):
             let grant = error.isAccessDenied ? "; GRANT INSERT (id, at_ms) ON ddbnode.outcomes to this account" : ""
             let reply =
-                OutcomeTable.missingTableErrorNumbers.contains(error.number)
+                error.isMissingTable
                 ? ReplyError(.notReady, "this master has no table for ids yet (ddbnode.outcomes), see its log; this was not run")
                 : error.reply.addingContext("storing the id \(id), so this was not run\(grant)")
             return isInTransaction ? reply.addingContext(advice) : reply

@@ -24,7 +24,7 @@ struct OutcomeLookup {
                 guard !found.rows.isEmpty else { return done(.success(nil)) }
                 let gtid = found.firstField.flatMap { GTID($0) } ?? outcomes.gtid(of: id)
                 done(.success(gtid.map(outcomes.lacksQuorum) ?? false ? .open : .committed(gtid)))
-            case .failure(let error) where OutcomeTable.missingTableErrorNumbers.contains(error.number): done(.success(nil))
+            case .failure(let error) where error.isMissingTable: done(.success(nil))
             case .failure(let error): done(.failure(PoolError.databaseDown(error).reply))
             }
         }

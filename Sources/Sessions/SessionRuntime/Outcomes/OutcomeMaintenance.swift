@@ -43,7 +43,7 @@ import NodeLogging
                     after: found["latest"].flatMap { UInt64($0) }, wallMs: WallClock.unixTimeMs(), nowMs: EventLoop.nowMs())
                 done(nil)
             // The account of an external database may lack the privileges to create the table. `health` reports that.
-            case .failure(let error) where OutcomeTable.missingTableErrorNumbers.contains(error.number):
+            case .failure(let error) where error.isMissingTable:
                 outcomes.uptimeClock = ClusterUptimeClock(after: nil, wallMs: WallClock.unixTimeMs(), nowMs: EventLoop.nowMs())
                 done(nil)
             case .failure(let error): done("cannot read the latest time from ddbnode.outcomes: \(error)")

@@ -44,8 +44,6 @@ package enum OutcomeTable {
             """
     }
 
-    /// ER_NO_SUCH_TABLE, ER_BAD_DB_ERROR
-    static let missingTableErrorNumbers: Set<UInt32> = [1146, 1049]
     /// ER_DUP_ENTRY
     static let duplicateKeyErrorNumber: UInt32 = 1062
 
