@@ -58,6 +58,10 @@ extension ReplyError {
         .variableRefused,
         "a slave's session has its user variables on the master, so a READ ONLY transaction here can't assign one; "
             + "assign it before the transaction, which then runs on the master")
+    static let namedLockInReadOnlyTransaction: ReplyError = ReplyError(
+        .notMaster,
+        "named locks are on the master, and this READ ONLY transaction is on a slave; call the lock's function in a statement of its own, without FROM"
+    )
     static let uncopyableSettingInReadOnlyTransaction = ReplyError(
         .variableRefused,
         "this variable cannot be copied to the master, so a READ ONLY transaction on a slave can't set it; set it before the transaction")

@@ -116,12 +116,14 @@ struct StatementRouter {
         }
         if kind.assignsUserVariable { return .refused(.userVariableInReadOnlyTransaction) }
         if kind.changesSettings { return kind.assignments.isCopyable ? routeForSetStatement : .refused(.uncopyableSettingInReadOnlyTransaction) }
-        // Named locks are not part of a transaction.
-        if kind.sessionFacts == .readsNamedLocks,
+        // Named locks are not part of a transaction, and only the master's exclude other clients.
+        if !kind.sessionFacts.isEmpty, kind.sessionFacts.isSubset(of: [.readsNamedLocks, .advisoryLock]),
+            kind.classes.isSubset(of: [StatementClasses(.read), StatementClasses(.lockingRead)]),
             SessionFunctions.identifiers(in: statement.sql, mode: context.connection.lexicalMode)?.contains("from") == false
         {
             return .master
         }
+        if kind.sessionFacts.contains(.advisoryLock) { return .refused(.namedLockInReadOnlyTransaction) }
         return kind.transactionVerb == nil ? .consistentRead : .local
     }
 

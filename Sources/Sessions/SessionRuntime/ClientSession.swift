@@ -431,8 +431,11 @@ package final class ClientSession: IterationEndWork {
         let work = ActiveWork(connectionID: connection.currentConnection?.connectionID ?? 0, isReplayable: isReplayable)
         // The holder of a named lock gets that time to release it, and is then disconnected before the new master can grant it again.
         guard let beganMs = environment.switchoverBeganAtMs, EventLoop.nowMs() - beganMs >= idleMs else { return work }
-        if isActive { scope.state.endLockGrace() } else { namedLocksLost() }
-        return work
+        scope.state.endLockGrace()
+        guard holdsNamedLocks, !isActive || isIdle && scope.localState.transactionWrites.isEmpty else { return work }
+        // While other work may still fail the switchover, the client keeps its lock.
+        if holdsReplayable { namedLocksLost() }
+        return ActiveWork(connectionID: work.connectionID, isReplayable: true, isOnlyLock: true)
     }
 
     /// Turns the session's user variables into settings, which outlive a switchover. Returns whether that is still in progress.

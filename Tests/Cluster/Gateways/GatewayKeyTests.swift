@@ -98,11 +98,16 @@ extension ClusterTier {
                 Glibc.kill(node, SIGCONT)
                 _ = try waitFor("it is back") { try? setup.connect() }
                 #expect(try admin.run("SELECT RELEASE_LOCK('kept')") == ["1"])
+                try admin.run("CREATE USER carl IDENTIFIED BY 'old'")
+                let outdated = try setup.connect("carl", "old")
+                try outdated.run("SET PASSWORD = PASSWORD('new')")
                 Glibc.kill(node, SIGTERM)
                 try setup.machines.waitForEnd("node")
                 try setup.startNode()
                 _ = try waitFor("it serves again", within: 60) { try? setup.connect() }
                 #expect(try [anna, open, changer].flatMap { try $0.run("SELECT CURRENT_USER()") } == ["anna@%", "open@%", "ben@%"])
+                #expect(try outdated.refused(1927, "DO 1").contains("refuses this session's login"))
+                #expect(throws: DriverError.self) { try outdated.ping() }
             }
         }
 

@@ -26,6 +26,9 @@ extension ClusterTier {
                 // A switchover would wait for these.
                 let holders = change == "switchover" ? [] : try nodes.map { try driver($1, after: "BEGIN", acquire("h\($0)"), update(11 + $0)) }
                 let differing = try driver(cluster.slave(2), after: "BEGIN", acquire("d"), "SELECT UUID()", release("d"))
+                // A replay could not tell whether this gets its lock.
+                let unchecked = try driver(cluster.slave(2), after: "BEGIN", "DO GET_LOCK('u', 0)", "SELECT v FROM k", release("u"))
+                if change == "switchover" { try unchecked.run("ROLLBACK") }
                 switch change {
                 case "kill": try cluster.replaceMaster()
                 case "database":
@@ -39,8 +42,36 @@ extension ClusterTier {
                     #expect(throws: DriverError.self) { try holder.ping() }
                 }
                 try differing.refused(1213, "COMMIT")
+                if change != "switchover" { try unchecked.refused(1213, "COMMIT") }
                 #expect(try differing.run("SELECT SUM(v), MAX(id * v) FROM k FOR UPDATE") == ["\(nodes.count)|\(nodes.count)"])
                 #expect(try differing.run("SELECT GET_LOCK('d', 10), GET_LOCK('r0', 10), GET_LOCK('h0', 10)") == ["1|1|1"])
+            }
+        }
+
+        @Test func `a lock counts as held unless a reply shows that it is not`() throws {
+            try Cluster.runWithSchema(Self.schema) { cluster in
+                var holders: [Driver] = []
+                for (index, node) in cluster.nodes.enumerated() {
+                    let cursor = try driver(node)
+                    #expect(try cursor.prepare("SELECT GET_LOCK(?, 0)", fetching: 1).run(["cursor\(index)"]) == ["1"])
+                    holders += [
+                        cursor, try driver(node, after: "SET character_set_results = utf16", "SELECT GET_LOCK('wide\(index)', 0)"),
+                        try driver(node, after: acquire("limit\(index)"), "SET sql_select_limit = 0", release("limit\(index)")),
+                        try driver(node, after: acquire("all\(index)"), "SET sql_select_limit = 0", "SELECT RELEASE_ALL_LOCKS()"),
+                        try driver(node, after: "START TRANSACTION READ ONLY", acquire("reader\(index)")),
+                        try driver(node, after: "BEGIN", acquire("idle\(index)")),
+                    ]
+                }
+                let writer = try driver(cluster.master, after: "BEGIN", acquire("writer"), update(1))
+                let other = try driver(cluster.slave(1), after: "START TRANSACTION READ ONLY")
+                #expect(try other.run("SELECT GET_LOCK('writer', 0), GET_LOCK('reader2', 0), IS_FREE_LOCK('reader1')") == ["0|0|0"])
+                try other.refused(1792, "SELECT GET_LOCK('writer', 0) FROM k")
+                // A switchover that fails costs nobody a lock.
+                #expect(throws: DriverError.self) { try Driver(cluster.master).run(".switchover") }
+                for holder in holders { try holder.ping() }
+                try writer.run("ROLLBACK")
+                try Driver(cluster.master).run(".switchover")
+                for (index, holder) in holders.enumerated() { try waitUntil("holder \(index) is disconnected") { (try? holder.ping()) == nil } }
             }
         }
 

@@ -119,7 +119,7 @@ import SystemIO
             guard let now = party.claim, now.epoch == claim.epoch, now.lastWrite == claim.lastWrite, context.membership.list.mayYield,
                 EventLoop.nowMs() < deadlineMs
             else { return delaysWrites = false }
-            guard work.isEmpty else {
+            guard work.allSatisfy(\.isOnlyLock) else {
                 context.loop.after(milliseconds: Self.drainCheckMs) { [self] in giveWayIfUnwritten(to: id, list, claim, deadlineMs: deadlineMs) }
                 return
             }

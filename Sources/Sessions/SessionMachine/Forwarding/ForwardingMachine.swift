@@ -29,12 +29,14 @@ package struct ForwardingMachine {
     /// The session's settings that its connection to the master must have too.
     package struct ClientSettings {
         let hasAccount: Bool
+        let isOnGateway: Bool
         let options: LoginOptions
         let isDriver: Bool
         let database: [UInt8]?
 
-        package init(_ session: borrowing SessionState, hasAccount: Bool) {
+        package init(_ session: borrowing SessionState, hasAccount: Bool, isOnGateway: Bool = false) {
             self.hasAccount = hasAccount
+            self.isOnGateway = isOnGateway
             options = session.loginOptions
             isDriver = session.isDriverClient
             database = session.local.database
@@ -50,6 +52,8 @@ package struct ForwardingMachine {
         /// False for a request that does not depend on the session's transaction, such as `.outcome`.
         var isStatement = false
         var isIdempotent = false
+        /// Whether the session can run nothing without its login on the master.
+        var endsWithLogin: Bool = false
         var commitID: TransactionID?
         var options = RunOptions()
         /// The result of an autocommit write, which the master announces before it commits.
@@ -116,6 +120,7 @@ package struct ForwardingMachine {
         var new: Exchange = Exchange(
             steps: replayProgress.openingSteps(hasAccount: client.hasAccount), isStatement: true, isIdempotent: execution.isIdempotent,
             commitID: execution.commitID, options: execution.options)
+        new.endsWithLogin = client.isOnGateway
         replayProgress.appendMissingSteps(to: &new.steps, client, session, execution.consistency)
         if case .commitID(let id)? = execution.precedingSteps.first, sendsIDWithCommit, !execution.options.isRepetition {
             new.commitID = id
@@ -314,6 +319,10 @@ package struct ForwardingMachine {
             return abandonConnection(reason: "the master answered \(error.codeAndMessage)")
         case .login:
             resetConnectionState()
+            if exchange.endsWithLogin, error.deniesLogin {
+                let message: String = "the new master refuses this session's login (\(error.messageText)); this was not run: connect again"
+                return [.disconnect] + finishExchange(.rejected(ReplyError(.connectionLost, message)))
+            }
             let denied = ReplyError(.auth, "the master does not let this account in (\(error.messageText)); this was not run")
             return [.disconnect] + finishExchange(.rejected(error.code == .node(.auth) && exchange.loginFields == nil ? denied : error))
         case .outcome, .commitID, .beginSnapshot: return finishExchange(.rejected(error))
@@ -486,4 +495,9 @@ package struct ForwardingMachine {
         }
         return details
     }
+}
+
+extension ReplyError {
+    /// ER_DBACCESS_DENIED_ERROR, ER_ACCESS_DENIED_ERROR, ER_ACCESS_DENIED_NO_PASSWORD_ERROR, ER_ACCOUNT_HAS_BEEN_LOCKED
+    fileprivate var deniesLogin: Bool { [.node(.auth), .database(1044), .database(1045), .database(1698), .database(4151)].contains(code) }
 }

@@ -71,6 +71,12 @@ package struct TransactionRecord {
         return statement.readsOnlyWarnings || statement.readsOnlyDiagnosticCount
     }
 
+    /// Whether the reply would differ if a replay did not get a lock that the first run got. The replay would otherwise go on without it.
+    private func showsAcquisitions(_ sql: [UInt8], _ kind: Classification) -> Bool {
+        if case .acquire(_, let reply)? = PlainLockCall(sql, kind, mode: checkpoint.lexicalMode) { return reply != .nothing }
+        return SessionFunctions.identifiers(in: sql, mode: checkpoint.lexicalMode)?.contains("get_lock") == false
+    }
+
     /// Returns false if the transaction can no longer be replayed.
     ///
     /// - Parameter writes: the server's report on the transaction after the statement.
@@ -81,6 +87,7 @@ package struct TransactionRecord {
         guard kind.isRecordable, !(kind.beginsTransaction && mayHaveWritten), !writes.contains(.nonTransactional), !reply.isIncomplete,
             reply.error?.endsOnlyStatement != false
         else { return false }
+        if kind.sessionFacts.contains(.advisoryLock), !showsAcquisitions(request.sql, kind) { return false }
         byteCount += request.sql.count + Self.entryOverheadBytes
         if case .execution(let parameters) = request.form { byteCount += parameters.byteCount }
         mayHaveWritten = !writes.isEmpty

@@ -81,7 +81,7 @@ package struct LocalState {
     package var inTransaction: Bool { pins.contains(.transaction) }
     /// Whether the open transaction has changed data.
     package var hasWritten: Bool { connection.hasWritten }
-    var transactionWrites: TransactionWrites { connection.transactionWrites }
+    package var transactionWrites: TransactionWrites { connection.transactionWrites }
     var isInNodeDatabase: Bool { database?.elementsEqual("ddbnode".utf8) == true }
     var hasIntactTransactionID: Bool { if case .intact = transactionIDStatus { true } else { false } }
     var hasUnreplayableSettings: Bool { hasUncopyableSettings || hasSetUserVariables }
@@ -146,8 +146,8 @@ package struct LocalState {
     }
 
     /// Follows `recordExecution`, and removes the pin when the last lock is released.
-    package mutating func record(_ use: NamedLockUse, returnedOne: Bool?) {
-        connection.resources.record(use, returnedOne: returnedOne)
+    package mutating func record(_ use: NamedLockUse, reply: LockReply?) {
+        connection.resources.record(use, reply: reply)
         if !connection.resources.mayHoldLocks { connection.pins.remove(.advisoryLocks) }
     }
 

@@ -27,8 +27,8 @@ final class ReplyStream: ResultSink {
     private(set) var hasResultSet: Bool = false
     /// Whether an `InsertIDProbe` has read the session's LAST_INSERT_ID() after the statement.
     var hasProbedInsertID: Bool = false
-    /// Whether the reply's first value is 1. It is tracked only for a statement that takes or releases a named lock.
-    private(set) var returnedOne = false
+    /// The reply's first value. It is tracked only for a statement that takes or releases a named lock.
+    private(set) var lockReply: LockReply?
     private let tracksFirstValue: Bool
 
     private let replies: any ReplySink
@@ -78,11 +78,7 @@ final class ReplyStream: ResultSink {
     }
 
     func row(_ row: borrowing ResultRow) {
-        // A text row has the value's length first. A binary row has a header and a bitmap of NULLs.
-        if tracksFirstValue {
-            let payload = row.payload
-            returnedOne = payload.starts(with: [1, UInt8(ascii: "1")]) || payload.starts(with: [0, 0, 1])
-        }
+        if tracksFirstValue { lockReply = LockReply(row: row.payload) }
         if !discardsResults { replies.row(row) }
     }
 

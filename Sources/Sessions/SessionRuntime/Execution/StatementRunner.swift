@@ -399,7 +399,7 @@ struct StatementRunner {
         stream.sendError(error)
         recordEffects(of: statement, on: lease.connection)
         // The statement ran, so it may have taken a lock or created a table.
-        if statement.classification.sessionFacts.contains(.advisoryLock) { scope.localState.record(NamedLockUse.unknown, returnedOne: nil) }
+        if statement.classification.sessionFacts.contains(.advisoryLock) { scope.localState.record(NamedLockUse.unknown, reply: nil) }
         if statement.classification.sessionFacts.contains(.temporaryTable) { scope.localState.record(TemporaryTableUse.unknown, succeeded: true) }
         connections.pinOrReleaseConnection()
         statement.onOutcome(.failed(nil))
@@ -531,7 +531,7 @@ struct StatementRunner {
         let kind = statement.classification
         let mode = connections.lexicalMode
         if kind.sessionFacts.contains(.advisoryLock) {
-            scope.localState.record(NamedLockUse(sql, kind, mode: mode), returnedOne: succeeded ? stream.returnedOne : nil)
+            scope.localState.record(NamedLockUse(sql, kind, mode: mode), reply: !succeeded ? nil : stream.hasResultSet ? stream.lockReply : .other)
         }
         if pins.contains(.temporaryTables),
             kind.sessionFacts.contains(.temporaryTable) || kind.classes.contains(.drop) || kind.classes.contains(.tableDefinition)

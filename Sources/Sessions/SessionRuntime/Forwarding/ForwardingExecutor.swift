@@ -41,7 +41,8 @@ final class ForwardingExecutor: StatementExecutor, ForwardedConnectionOwner {
         hasTextRows = execution.statement.form.isText
         mayCommit = execution.statement.classification.mayCommit
         let hasAccount: Bool = hasLogin
-        let client = inPlace(&scope.state) { ForwardingMachine.ClientSettings($0, hasAccount: hasAccount) }
+        let isOnGateway: Bool = scope.gatewayLogin != nil
+        let client = inPlace(&scope.state) { ForwardingMachine.ClientSettings($0, hasAccount: hasAccount, isOnGateway: isOnGateway) }
         perform(scope.state.forwarding.execute(execution, for: client))
     }
 

@@ -31,11 +31,11 @@ final class TransactionReplayer {
     func classified(_ statement: Statement?, mode: LexicalMode) {
         guard scope.state.isDriverClient else { return }
         if let statement { inPlace(&scope.state) { machine.classified(statement, $0, mode: mode, environment.conditions) } }
-        if scope.replies.isMuted, let statement { lastReplayed?.setClassification(as: statement.classification, in: mode) }
+        if lastReplayed != nil, let statement { lastReplayed?.setClassification(as: statement.classification, in: mode) }
         guard inPlace(&machine, { $0.isRecording }) else { return }
         if !scope.replies.isSummarizing { scope.replies.beginSummary() }
         guard let statement, statement.classification.sessionFacts.contains(.advisoryLock), statement.form.isText,
-            case .acquire(_, returnsTime: true)? = PlainLockCall(statement.sql, statement.classification, mode: mode)
+            case .acquire(_, .time)? = PlainLockCall(statement.sql, statement.classification, mode: mode)
         else { return }
         scope.replies.checksOnlyForNull = true
     }
@@ -51,7 +51,10 @@ final class TransactionReplayer {
         let actions = inPlace(&scope.state) {
             machine.statementEnded(summary, $0.lastPinnedValues, $0, environment.conditions, nowMs: EventLoop.nowMs())
         }
-        guard let actions else { return true }
+        guard let actions else {
+            lastReplayed = nil
+            return true
+        }
         // The executor that reported the end is still on the stack.
         perform(after: 0) { _ in actions }
         return false
@@ -91,16 +94,18 @@ final class TransactionReplayer {
             lastReplayed = MeasuredStatement(entry.sql)
             driver.submit(entry.sql, entry.form, number: 0, RunOptions(pinnedValues: entry.values, isRepetition: !entry.isConfirmed))
         case .resume(let request, let isRepetition):
+            lastReplayed = MeasuredStatement(request.sql)
             driver.submit(request.sql, request.form, number: request.number, RunOptions(isRepetition: isRepetition))
         case .abandon(let error): scope.state.transactionAbandoned(with: error)
         case .recordResult(let isCompleted):
             environment.meter.addReplay(isCompleted: isCompleted)
-            defer { lastReplayed = nil }
             if isCompleted { return environment.log.info("a transaction was replayed", ["session": "\(scope.id.rawValue)"]) }
             environment.log.notice(
                 "a transaction could not be replayed", ["session": "\(scope.id.rawValue)", "statement": lastReplayed?.digestText() ?? "-"])
         case .send(let error): scope.replies.failed(error)
-        case .finish(let hasAnswered): if hasAnswered { driver.pipeline?.requestAnswered() } else { driver.pipeline?.replayEnded() }
+        case .finish(let hasAnswered):
+            lastReplayed = nil
+            if hasAnswered { driver.pipeline?.requestAnswered() } else { driver.pipeline?.replayEnded() }
         }
     }
 }

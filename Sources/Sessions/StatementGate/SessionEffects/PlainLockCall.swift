@@ -1,7 +1,13 @@
 /// A statement that is one call of `GET_LOCK()` or `RELEASE_LOCK()` with constant arguments. It reads no table, and has no other effect.
 package enum PlainLockCall: Equatable, Sendable {
-    /// `name` is nil for a parameter. With `returnsTime`, the reply is the time of the acquisition, or NULL if there was none.
-    case acquire(name: [UInt8]?, returnsTime: Bool)
+    package enum Reply: Sendable {
+        case nothing, result
+        /// The reply is the time of the acquisition, or NULL if there was none.
+        case time
+    }
+
+    /// `name` is nil for a parameter.
+    case acquire(name: [UInt8]?, Reply)
     case release(name: [UInt8]?)
 
     private static let clockFunctions: Set<String> = ["unix_timestamp", "sysdate"]
@@ -24,7 +30,8 @@ package enum PlainLockCall: Equatable, Sendable {
         else { return nil }
         if returnsTime, !Self.isTimeOrNull(callEnd..<max(callEnd, end - 1), tokens) { return nil }
         let name: [UInt8]? = tokens.elements[argument].kind == .string ? tokens.elements[argument].content : nil
-        self = isAcquisition ? .acquire(name: name, returnsTime: returnsTime) : .release(name: name)
+        let reply: Reply = tokens.word(0) == "do" ? .nothing : returnsTime ? .time : .result
+        self = isAcquisition ? .acquire(name: name, reply) : .release(name: name)
     }
 
     /// Whether the tokens are `, <clock>, NULL`.

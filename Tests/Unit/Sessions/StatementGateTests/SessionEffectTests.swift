@@ -47,9 +47,9 @@ import Testing
 
     @Test(
         arguments: [
-            ("SELECT GET_LOCK('a', -1) AS got", .acquire(name: [0x61], returnsTime: false)),
-            ("DO GET_LOCK(?, ?)", .acquire(name: nil, returnsTime: false)), ("SELECT /* c */ RELEASE_LOCK('a') r;", .release(name: [0x61])),
-            ("SELECT IF(GET_LOCK('a',0.5),UNIX_TIMESTAMP(SYSDATE(6)),NULL) AS acquired", .acquire(name: [0x61], returnsTime: true)),
+            ("SELECT GET_LOCK('a', -1) AS got", .acquire(name: [0x61], .result)),
+            ("DO GET_LOCK(?, ?)", .acquire(name: nil, .nothing)), ("SELECT /* c */ RELEASE_LOCK('a') r;", .release(name: [0x61])),
+            ("SELECT IF(GET_LOCK('a',0.5),UNIX_TIMESTAMP(SYSDATE(6)),NULL) AS acquired", .acquire(name: [0x61], .time)),
             ("SELECT IF(GET_LOCK('a', 0), UUID(), NULL)", nil), ("SELECT IF(GET_LOCK('a', 0), SYSDATE(), 0)", nil),
             ("SELECT IF(GET_LOCK('a', 0) = 0, SYSDATE(), NULL)", nil), ("SELECT IF(RELEASE_LOCK('a'), SYSDATE(), NULL)", nil),
             ("SELECT GET_LOCK('a' 'b', 0)", nil), ("SELECT GET_LOCK(f(), 0)", nil), ("SELECT GET_LOCK('a', (SELECT v FROM t))", nil),
