@@ -2,9 +2,11 @@ package import ClusterModel
 
 /// The client side of a binlog dump, on a connection that is authenticated and has run `setupStatements`.
 ///
-/// States: idle → `started()` → registering → (OK packet) → dumping → ended.
+/// States: idle → `started()` → dumping → ended.
 ///
-/// Sources: https://mariadb.com/kb/en/com_register_slave/ https://mariadb.com/kb/en/com_binlog_dump/
+/// The reader does not register as a replica, because tools would find it in SHOW SLAVE HOSTS and try to connect to it.
+///
+/// Source: https://mariadb.com/kb/en/com_binlog_dump/
 package struct BinlogDump: Sendable {
     /// What the code that owns the connection must do next.
     package enum Action: Equatable, Sendable {
@@ -25,20 +27,17 @@ package struct BinlogDump: Sendable {
     private static let semiSyncMagic: UInt8 = 0xef
     private static let sendAnnotateRowsFlag: UInt16 = 0x02
 
-    private enum State { case idle, registering, dumping, ended }
+    private enum State { case idle, dumping, ended }
 
     private let serverID: UInt32
-    private let hostname: String
     private let usesSemiSync: Bool
     private var state = State.idle
 
     /// - Parameters:
     ///   - serverID: the reader's ID. If another replica of the server has the same ID, the server ends that replica's dump.
-    ///   - hostname: the name that SHOW SLAVE HOSTS lists, up to 255 bytes.
     ///   - semiSync: the value that was passed to `setupStatements`.
-    package init(serverID: UInt32, hostname: String, semiSync: Bool) {
+    package init(serverID: UInt32, semiSync: Bool) {
         self.serverID = serverID
-        self.hostname = hostname
         self.usesSemiSync = semiSync
     }
 
@@ -60,27 +59,21 @@ package struct BinlogDump: Sendable {
         ] + (semiSync ? ["SET @rpl_semi_sync_slave=1"] : [])
     }
 
-    /// Registers the reader as a replica. Call this once the connection is ready.
+    /// Requests the dump. Call this once the connection is ready.
     package mutating func started() -> Action {
         precondition(state == .idle, "started() is called once")
-        state = .registering
-        var payload: [UInt8] = [0x15]
-        payload.append(littleEndian: serverID)
-        payload.append(shortString: hostname.utf8)
-        payload.append(shortString: "".utf8)
-        payload.append(shortString: "".utf8)
-        // Port, rank and master ID, which the server uses only for display.
-        payload.append(littleEndian: UInt16(0))
-        payload.append(littleEndian: UInt32(0))
-        payload.append(littleEndian: UInt32(0))
-        return .send(PacketWriter.framed(payload, sequence: 0))
+        state = .dumping
+        var request: [UInt8] = [0x12]
+        request.append(littleEndian: UInt32(4))
+        request.append(littleEndian: Self.sendAnnotateRowsFlag)
+        request.append(littleEndian: serverID)
+        return .send(PacketWriter.framed(request, sequence: 0))
     }
 
     package mutating func received(_ payload: UnsafeRawBufferPointer) -> Action {
         switch state {
         case .idle: preconditionFailure("started() comes first")
         case .ended: return .ended
-        case .registering: return receivedRegisterReply(payload)
         case .dumping: return receivedEvent(payload)
         }
     }
@@ -91,16 +84,6 @@ package struct BinlogDump: Sendable {
         payload.append(littleEndian: position)
         payload.append(contentsOf: file)
         return PacketWriter.framed(payload, sequence: 0)
-    }
-
-    private mutating func receivedRegisterReply(_ payload: UnsafeRawBufferPointer) -> Action {
-        guard OKPacket(payload: payload) != nil else { return endDump(payload) }
-        state = .dumping
-        var request: [UInt8] = [0x12]
-        request.append(littleEndian: UInt32(4))
-        request.append(littleEndian: Self.sendAnnotateRowsFlag)
-        request.append(littleEndian: serverID)
-        return .send(PacketWriter.framed(request, sequence: 0))
     }
 
     private mutating func receivedEvent(_ payload: UnsafeRawBufferPointer) -> Action {

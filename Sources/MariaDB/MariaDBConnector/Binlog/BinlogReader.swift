@@ -43,7 +43,7 @@ package final class BinlogReader: ChannelHandler {
     ///   - more: if set, receives the rest of a large event, and `event` receives only its start (at least some ten thousand bytes).
     ///   - ended: called once, unless `close()` comes first.
     package init(
-        _ loop: EventLoop, _ target: DatabaseTarget, after position: Position, serverID: UInt32, name: String, semiSync: Bool = false,
+        _ loop: EventLoop, _ target: DatabaseTarget, after position: Position, serverID: UInt32, semiSync: Bool = false,
         event: @escaping (UnsafeRawBufferPointer, _ wantsAck: Bool) -> Bool,
         more: ((UnsafeRawBufferPointer, _ isLast: Bool) -> Bool)? = nil, ended: @escaping (BinlogReaderEnd) -> Void
     ) {
@@ -51,7 +51,7 @@ package final class BinlogReader: ChannelHandler {
         self.onEventContinuation = more
         self.onEvent = event
         self.ended = ended
-        dump = BinlogDump(serverID: serverID, hostname: String(name.prefix(60)), semiSync: semiSync)
+        dump = BinlogDump(serverID: serverID, semiSync: semiSync)
         var target = target
         target.setupStatements += BinlogDump.setupStatements(
             after: position.gtid.map { [$0] } ?? [], semiSync: semiSync, heartbeatNanoseconds: Self.heartbeatNanoseconds)

@@ -97,7 +97,7 @@ import SystemIO
         // Restart before any commits that still wait: the database requests their acks again only if the new reader rereads them.
         readerStart = consumer.delaysCommits ? min(lastTransaction, max(releasedPosition, streamStart)) : lastTransaction
         binlogReader = BinlogReader(
-            replicationLog.loop, target, after: readerStart, serverID: serverID, name: "ddbnode-feed-\(serverID)", semiSync: consumer.delaysCommits
+            replicationLog.loop, target, after: readerStart, serverID: serverID, semiSync: consumer.delaysCommits
         ) { [weak self] event, wantsAck in
             self?.receiveEvent(event, wantsAck) ?? false
         } more: { [weak self] piece, isLast in

@@ -41,7 +41,7 @@ import MariaDBConnector
             return
         }
         retentionPin = log.retainLog { [self] in position }
-        binlogReader = BinlogReader(loop, target, after: start, serverID: readerID, name: "ddbnode-log-\(readerID)") { [self] event, _ in
+        binlogReader = BinlogReader(loop, target, after: start, serverID: readerID) { [self] event, _ in
             log.recordBinlogUse()
             return received(event)
         } ended: { [self] end in

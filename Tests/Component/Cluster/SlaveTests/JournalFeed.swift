@@ -20,7 +20,7 @@ import Replication
     init(_ loop: EventLoop, _ journal: Journal, _ target: DatabaseTarget) {
         self.loop = loop
         self.journal = journal
-        reader = BinlogReader(loop, target, after: journal.durablePosition, serverID: 900, name: "feed") { [weak self] event, _ in
+        reader = BinlogReader(loop, target, after: journal.durablePosition, serverID: 900) { [weak self] event, _ in
             self?.take(event)
             return true
         } ended: { [weak self] in

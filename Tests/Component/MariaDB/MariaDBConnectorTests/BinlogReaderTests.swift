@@ -23,7 +23,7 @@ import Testing
 
         func begin(_ loop: EventLoop, _ target: DatabaseTarget, after position: Position, id: UInt32 = 900) {
             groups.reset()
-            reader = BinlogReader(loop, target, after: position, serverID: id, name: "test") { event, _ in
+            reader = BinlogReader(loop, target, after: position, serverID: id) { event, _ in
                 self.take(event)
                 return self.pausesAfter.map { self.events % $0 != 0 } ?? true
             } ended: {

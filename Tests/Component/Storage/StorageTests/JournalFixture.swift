@@ -56,7 +56,7 @@ struct Recording: Sendable {
         nonisolated init() {}
 
         func begin(_ loop: EventLoop, _ target: DatabaseTarget) {
-            reader = BinlogReader(loop, target, after: .start, serverID: 900, name: "recorder") { event, _ in
+            reader = BinlogReader(loop, target, after: .start, serverID: 900) { event, _ in
                 do throws(BinlogError) { try self.take(event) } catch { self.fault = error }
                 return true
             } ended: { _ in

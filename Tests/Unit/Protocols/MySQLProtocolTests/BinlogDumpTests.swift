@@ -3,13 +3,12 @@ import MySQLProtocol
 import Testing
 
 @Suite struct BinlogDumpTests {
-    private func makeDump(semiSync: Bool) -> BinlogDump { BinlogDump(serverID: 77, hostname: "capture", semiSync: semiSync) }
+    private func makeDump(semiSync: Bool) -> BinlogDump { BinlogDump(serverID: 77, semiSync: semiSync) }
 
-    /// The lines of a capture that the server sent, after it accepted the registration; the client's are compared on the way.
+    /// The lines of a capture that the server sent, after the dump request, which is compared on the way. The captured reader registered first.
     private func stream(_ dump: inout BinlogDump, _ name: String) throws -> ArraySlice<Capture.Line> {
         let lines = try Capture(name).lines
-        #expect(dump.started() == .send(PacketWriter.framed(lines[0].payload, sequence: 0)))
-        let request = dump.receivedBytes(lines[1].payload)
+        let request = dump.started()
         // The captured reader may ask for a dump that does not wait, this one never does.
         var expected = lines[2].payload
         expected[5] = 2
@@ -65,7 +64,7 @@ import Testing
         #expect(dump.receivedBytes(line.payload) == .ended)
     }
 
-    @Test func `a refused registration is told`() {
+    @Test func `a refused request is told`() {
         var dump = makeDump(semiSync: false)
         _ = dump.started()
         let error = ERRPacket(code: 1227, state: "42000", message: "Access denied")
