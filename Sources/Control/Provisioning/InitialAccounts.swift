@@ -10,6 +10,22 @@ struct InitialAccounts {
     /// The password that `MARIADB_RANDOM_ROOT_PASSWORD` asked for.
     private(set) var generatedRootPassword: String?
 
+    /// The values that scripts find in their environment, with `_FILE` resolved and under both prefixes.
+    private(set) var scriptVariables: [String: String] = [:]
+    private(set) var loadsTimeZones: Bool = false
+
+    /// The official image gives these variables a meaning that a node has no use for.
+    static let ignoredNames: [String] = [
+        "MARIADB_MYSQL_LOCALHOST_USER", "MARIADB_MYSQL_LOCALHOST_GRANTS", "MARIADB_HEALTHCHECK_GRANTS",
+    ]
+    private static let aliasedNames: [String] = [
+        "ROOT_HOST", "DATABASE", "USER", "PASSWORD", "ROOT_PASSWORD", "RANDOM_ROOT_PASSWORD", "INITDB_SKIP_TZINFO",
+    ]
+    private static let plainNames: [String] = [
+        "PASSWORD_HASH", "ROOT_PASSWORD_HASH", "USER_HOST", "REPLICATION_USER", "REPLICATION_PASSWORD",
+        "REPLICATION_PASSWORD_HASH",
+    ]
+
     static func passwordHash(_ password: String) -> String {
         "*" + Digests.hex(Digests.sha1(Digests.sha1(Array(password.utf8)))).uppercased()
     }
@@ -18,8 +34,7 @@ struct InitialAccounts {
         addAccount(user, "%", hash: Self.passwordHash(password), grant: "*.*", mayGrant: true)
     }
 
-    /// Reads the variables of the official MariaDB image. Source: its documentation, "MariaDB Server Docker Official
-    /// Image Environment Variables".
+    /// Reads the variables of the official MariaDB image. Source: its `docker-entrypoint.sh`.
     init(_ environment: EnvironmentVariables) throws(EnvironmentVariables.Failure) {
         // Applications use names such as MYSQL_USER too, so that prefix counts only together with a choice of root
         // password.
@@ -42,6 +57,19 @@ struct InitialAccounts {
             }
             return hash
         }
+        guard try environment.read("MARIADB_MASTER_HOST") == nil else {
+            throw EnvironmentVariables.Failure(
+                "MARIADB_MASTER_HOST",
+                "a node cannot be another server's replica; use DDBNODE_MASTER to join a cluster, or ddbnode import")
+        }
+        scriptVariables = ["MARIADB_ROOT_HOST": "%", "MYSQL_ROOT_HOST": "%", "MARIADB_USER_HOST": "%"]
+        for name in Self.aliasedNames + Self.plainNames {
+            guard let text = try value(name) else { continue }
+            scriptVariables["MARIADB_" + name] = text
+            if Self.aliasedNames.contains(name) { scriptVariables["MYSQL_" + name] = text }
+        }
+        let skipsTimeZones: Bool = try value("INITDB_SKIP_TZINFO") != nil
+        defer { loadsTimeZones = !skipsTimeZones && !statements.isEmpty }
         var rootHash = try hash("ROOT_PASSWORD")
         if try value("RANDOM_ROOT_PASSWORD") != nil {
             generatedRootPassword = try? Digests.randomHex(16)
@@ -54,6 +82,13 @@ struct InitialAccounts {
         if let rootHash { addRoot(host: try value("ROOT_HOST") ?? "%", hash: rootHash) }
         database = try value("DATABASE")
         if let database { statements.append("CREATE DATABASE IF NOT EXISTS \(Quoting.identifier(database));") }
+        if let replicator = try value("REPLICATION_USER") {
+            guard let hash = try hash("REPLICATION_PASSWORD") else {
+                throw EnvironmentVariables.Failure("MARIADB_REPLICATION_USER", "needs MARIADB_REPLICATION_PASSWORD too")
+            }
+            addAccount(replicator, "%", hash: hash, grant: nil, mayGrant: false)
+            statements.append("GRANT REPLICATION SLAVE ON *.* TO \(Quoting.identifier(replicator))@`%`;")
+        }
         guard let user = try value("USER") else { return }
         guard user != "root" else {
             throw EnvironmentVariables.Failure(
@@ -68,7 +103,9 @@ struct InitialAccounts {
                 String.UnicodeScalarView(
                     $0.unicodeScalars.flatMap { "_%\\".unicodeScalars.contains($0) ? ["\\", $0] : [$0] }))
         }
-        addAccount(user, "%", hash: userHash, grant: pattern.map { Quoting.identifier($0) + ".*" }, mayGrant: false)
+        addAccount(
+            user, try value("USER_HOST") ?? "%", hash: userHash, grant: pattern.map { Quoting.identifier($0) + ".*" },
+            mayGrant: false)
     }
 
     private mutating func addRoot(host: String, hash: String) {

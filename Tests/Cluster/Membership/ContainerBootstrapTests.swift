@@ -37,6 +37,7 @@ extension ClusterTier {
                 for index in [1, 2] { try start(index) }
                 try machines.waitUntilHealthy("./n0")
                 #expect(try sql(0, "-uapp -pp", "SELECT COUNT(*) FROM t") == "2\n")
+                #expect(try sql(0, "-uapp -pp", #"SELECT CONVERT_TZ("2020-07-01", "UTC", "Europe/Berlin")"#) == "2020-07-01 02:00:00\n")
                 for index in 0..<3 {
                     #expect(try sql(index, "-uroot -p\"it's root\"", "SELECT CURRENT_USER()") == "root@%\n")
                     for login in ["-uroot", "-uroot -pwrong"] {
@@ -51,14 +52,14 @@ extension ClusterTier {
                 let (port, sqlPort) = (Ports.next(), Ports.next())
                 try machines.succeed(
                     """
-                    mkdir init; cd init; echo 'CREATE TABLE t (id SERIAL, step TEXT);' > 1.sql; touch README
+                    echo p > password; mkdir init; cd init; echo 'CREATE TABLE t (id SERIAL, step TEXT);' > 1.sql; touch README
                     echo "INSERT INTO t (step) VALUES ('gzip');" | gzip > 2.sql.gz
                     echo "echo \\"INSERT INTO t (step) VALUES ('sourced')\\" | docker_process_sql" > 3.sh
                     echo 'SELECT nonsense;' > 4.sql
                     cat > 5.sh <<'SCRIPT'
                     #!/bin/sh
                     mariadb --no-defaults -h 127.0.0.1 -P \(sqlPort) -uroot -p"$MARIADB_ROOT_PASSWORD" -e 'DO 1' && exit 1
-                    mariadb --no-defaults -uroot -p"$MARIADB_ROOT_PASSWORD" d -e "INSERT INTO t (step) VALUES ('client')"
+                    mariadb --no-defaults -uroot -p"$MYSQL_ROOT_PASSWORD" "$MYSQL_DATABASE" -e "INSERT INTO t (step) VALUES ('client')"
                     SCRIPT
                     chmod +x 5.sh
                     """)
@@ -66,7 +67,7 @@ extension ClusterTier {
                     "DDBNODE_ROLE=master", "DDBNODE_LISTEN=127.0.0.1:\(port)", "DDBNODE_MYSQL_LISTEN=127.0.0.1:\(sqlPort)", "DDBNODE_HTTP_LISTEN=off",
                     "DDBNODE_MYSQL_SOCKET=\(machines.root)/sql", "DDBNODE_DATA=n", "DDBNODE_AUTHENTICATION=accounts",
                     "DDBNODE_DATABASE_INIT_SCRIPTS=init",
-                    "MARIADB_ROOT_PASSWORD=p", "MARIADB_DATABASE=d",
+                    "MARIADB_ROOT_PASSWORD_FILE=password", "MARIADB_DATABASE=d", "MARIADB_INITDB_SKIP_TZINFO=1",
                 ]
                 try machines.start("n", variables, [])
                 #expect(try machines.waitForEnd("n") == 1)

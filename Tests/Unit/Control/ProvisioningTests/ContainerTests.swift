@@ -37,12 +37,27 @@ struct ContainerTests {
             ])
     }
 
+    @Test func `accounts get their hosts, and scripts get both forms of a variable`() throws {
+        let accounts = try InitialAccounts(
+            EnvironmentVariables([
+                "MYSQL_ROOT_PASSWORD": "r", "MYSQL_USER": "app", "MARIADB_PASSWORD": "p", "MARIADB_USER_HOST": "10.1.%",
+                "MARIADB_REPLICATION_USER": "cdc", "MARIADB_REPLICATION_PASSWORD": "c",
+            ]))
+        #expect(accounts.statements.contains { $0.contains("`app`@`10.1.%`") } && !accounts.statements.contains { $0.contains("`app`@`%`") })
+        #expect(accounts.statements.contains("GRANT REPLICATION SLAVE ON *.* TO `cdc`@`%`;") && accounts.loadsTimeZones)
+        #expect(["MARIADB_ROOT_PASSWORD", "MARIADB_USER", "MYSQL_PASSWORD"].map { accounts.scriptVariables[$0] } == ["r", "app", "p"])
+        #expect(try !InitialAccounts(EnvironmentVariables(["MARIADB_DATABASE": "d", "MARIADB_INITDB_SKIP_TZINFO": "1"])).loadsTimeZones)
+    }
+
     @Test func `an application's MYSQL variables create nothing`() throws {
         #expect(try InitialAccounts(EnvironmentVariables(["MYSQL_USER": "app", "MYSQL_DATABASE": "d"])).statements == [])
         #expect(try InitialAccounts(EnvironmentVariables(["MYSQL_ROOT_PASSWORD": "p", "MYSQL_DATABASE": "d"])).database == "d")
     }
 
-    @Test(arguments: [["MARIADB_USER": "app"], ["MARIADB_USER": "root", "MARIADB_PASSWORD": "p"], ["MARIADB_ROOT_PASSWORD_HASH": "'; DROP"]])
+    @Test(arguments: [
+        ["MARIADB_USER": "app"], ["MARIADB_USER": "root", "MARIADB_PASSWORD": "p"], ["MARIADB_ROOT_PASSWORD_HASH": "'; DROP"],
+        ["MARIADB_MASTER_HOST": "old"], ["MARIADB_REPLICATION_USER": "cdc"],
+    ])
     func `incomplete or invalid variables are refused`(variables: [String: String]) {
         #expect(throws: EnvironmentVariables.Failure.self) { try InitialAccounts(EnvironmentVariables(variables)) }
     }
