@@ -48,10 +48,13 @@ helm lint --strict --quiet "$chart"
 helm template db "$chart" | kubectl create --dry-run=server --validate=strict --filename - >/dev/null
 helm install db "$chart" >/dev/null
 admit_pod statefulset/db-ddbnode
-expect db-ddbnode-2.db-ddbnode-nodes:7001 kubectl get statefulset db-ddbnode --output yaml
+expect db-ddbnode-2.db-ddbnode-nodes:7001 kubectl get configmap db-ddbnode-peers --output yaml
 expect db-ddbnode kubectl get poddisruptionbudget
 secret=$(kubectl get secret db-ddbnode --output 'jsonpath={.data}')
+pod_template() { kubectl get statefulset db-ddbnode --output 'jsonpath={.spec.template}'; }
+template=$(pod_template)
 helm upgrade db "$chart" --set replicas=5 >/dev/null
+[ "$(pod_template)" = "$template" ] || fail "a change of replicas would restart the pods"
 [ "$(kubectl get secret db-ddbnode --output 'jsonpath={.data}')" = "$secret" ] || fail "an upgrade changed the generated secret"
 
 helm install other "$chart" --set auth.existingSecret=mine,auth.database=shop,auth.user=app,antiAffinity=preferred,initScriptsConfigMap=schema \
@@ -62,7 +65,7 @@ if helm template db "$chart" --set replicas=0 >/dev/null 2>&1; then fail "the sc
 
 kubectl create --validate=strict --warnings-as-errors --filename "$chart/examples/gateway-sidecar.yaml" >/dev/null
 admit_pod deployment/application
-expect "$(kubectl get statefulset db-ddbnode --output 'jsonpath={.spec.template.spec.containers[0].env[1].value}' | cut -d, -f1-3)" \
+expect "$(kubectl get configmap db-ddbnode-peers --output 'jsonpath={.data.peers}' | cut -d, -f1-3)" \
     cat "$chart/examples/gateway-sidecar.yaml"
 
 expect db1:7001,db2:7001,db3:7001 docker-compose --file "$root/scripts/container/compose.yaml" config

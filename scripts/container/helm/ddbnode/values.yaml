@@ -6,7 +6,7 @@ image:
   pullPolicy: IfNotPresent
   pullSecrets: []
 
-# After lowering this number, remove the departed nodes with "ddbnode remove". Lower it by one at a time.
+# Lower this number by one at a time, after "ddbnode remove" has removed the last pod's node.
 replicas: 3
 
 auth:

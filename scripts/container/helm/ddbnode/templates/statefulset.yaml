@@ -61,7 +61,7 @@ spec:
             capabilities: {drop: [ALL]}
           env:
             - {name: DDBNODE_CLUSTER_NAME, value: {{ include "ddbnode.name" . | quote }}}
-            - {name: DDBNODE_PEERS, value: {{ include "ddbnode.peers" . | quote }}}
+            - {name: DDBNODE_PEERS, valueFrom: {configMapKeyRef: {name: {{ include "ddbnode.name" . }}-peers, key: peers}}}
             - {name: DDBNODE_CLUSTER_SECRET_FILE, value: /etc/ddbnode/secrets/cluster-secret}
             - {name: DDBNODE_DATABASE_OPTIONS, value: {{ .Values.databaseOptions | toJson | quote }}}
             - {name: MARIADB_ROOT_PASSWORD_FILE, value: /etc/ddbnode/secrets/root-password}
