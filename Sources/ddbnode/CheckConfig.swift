@@ -2,8 +2,9 @@ import ArgumentParser
 import ClusterModel
 import LocalDatabase
 import NodeConfig
+import Provisioning
 
-/// `ddbnode check-config FILE`: validates a configuration file and prints the effective settings.
+/// `ddbnode check-config [FILE]`: validates a configuration file and prints the effective settings.
 struct CheckConfig: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "check-config",
@@ -14,12 +15,13 @@ struct CheckConfig: ParsableCommand {
             slave's, add --role slave --master host:port.
             """)
 
-    @Argument(help: "The file to check.")
-    var file: String
+    @Argument(help: ArgumentHelp("The file to check (default: that of DDBNODE_CONFIG, else /etc/ddbnode/node.json).", valueName: "file"))
+    var path: String?
 
     @OptionGroup var node: NodeFlags
 
     func run() throws {
+        let file: String = configPath(path) ?? Installation.defaultConfigPath
         let settings = try loadSettings(file: file, flags: node.flags)
         guard settings.database.unsupportedOptionWarnings.isEmpty else {
             for problem in settings.database.unsupportedOptionWarnings { printError("\(file): \(problem)") }

@@ -60,6 +60,14 @@ struct ClusterOptions: ParsableArguments {
         return ClusterClient(access)
     }
 
+    /// The default of `ddbnode console`, which a user without access to the data directory reaches by its port.
+    static var accessibleLocalNode: NodeEndpoint {
+        guard case .dataDirectory(let path) = localNode, access(path + "/" + NodeEndpoint.socketName, W_OK) == 0 else {
+            return .address(NodeAddress(host: "127.0.0.1", port: 7001))
+        }
+        return .dataDirectory(path)
+    }
+
     /// The node that the environment or the installed configuration describes.
     private static var localNode: NodeEndpoint {
         let environment = EnvironmentVariables.current

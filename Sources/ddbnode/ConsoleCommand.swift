@@ -16,7 +16,7 @@ struct ConsoleCommand: ParsableCommand {
 
     @Argument(
         help: ArgumentHelp(
-            "The node's address or data directory (default: 127.0.0.1:7001). A directory needs no login for the node's user or root.",
+            "The node's address or data directory (default: this machine's node, else 127.0.0.1:7001). A directory needs no login for the node's user or root.",
             valueName: "host:port or directory"),
         transform: parseEndpoint)
     var place: NodeEndpoint?
@@ -51,7 +51,7 @@ struct ConsoleCommand: ParsableCommand {
     }
 
     func run() throws {
-        var options = ConsoleOptions(place: place ?? .address(NodeAddress(host: "127.0.0.1", port: 7001)))
+        var options = ConsoleOptions(place: place ?? ClusterOptions.accessibleLocalNode)
         options.statements = statements
         options.format = format
         options.database = database

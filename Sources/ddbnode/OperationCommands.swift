@@ -18,8 +18,8 @@ struct OperationOptions: ParsableArguments {
     var timeout: Int?
     @OptionGroup var cluster: ClusterOptions
 
-    private var endpoint: String? { nodes.first.flatMap { Int($0) == nil ? $0 : nil } }
-    /// An ID, or a member's address.
+    private var endpoint: String? { nodes.first.flatMap { $0.contains(":") || $0.contains("/") || NodeEndpoint($0) != nil ? $0 : nil } }
+    /// An ID, or a member's address or host name.
     var target: String? { nodes.dropFirst(endpoint == nil ? 0 : 1).first }
 
     func validate() throws {
@@ -33,8 +33,10 @@ struct OperationOptions: ParsableArguments {
             let runner = OperationRunner(client, terminal, timeoutSeconds: timeout ?? 300)
             try runner.run(isConfirmed: yes, isDryRun: dryRun) { (overview) throws(CommandFailure) in
                 guard let name = named ?? target else { return request(nil, overview.reportedBy) }
-                guard let id = Int(name) ?? overview.members.last(where: { $0.address == name })?.id else {
-                    throw CommandFailure("no node has the address \(name); ddbnode status lists the nodes")
+                let matches: [Int] = Int(name).map { [$0] } ?? overview.memberIDs(named: name)
+                guard let id = matches.first, matches.count == 1 else {
+                    let subject: String = matches.isEmpty ? "no node has the address" : "several nodes are on the host"
+                    throw CommandFailure("\(subject) \(name); ddbnode status lists the nodes and their IDs")
                 }
                 return request(id, overview.reportedBy)
             }
@@ -48,7 +50,7 @@ struct SwitchoverCommand: ParsableCommand {
         commandName: "switchover", abstract: "Make another node the master, without losing a write.",
         usage: "ddbnode switchover [<node>] [--to <id>] [<options>]")
 
-    @Option(help: ArgumentHelp("The new master (default: the most advanced slave).", valueName: "id")) var to: String?
+    @Option(help: ArgumentHelp("The new master's ID or host name (default: the most advanced slave).", valueName: "id")) var to: String?
     @OptionGroup var operation: OperationOptions
 
     func validate() throws { if to != nil, operation.target != nil { throw ValidationError("Name the new master only once.") } }

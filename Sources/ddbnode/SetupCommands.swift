@@ -34,7 +34,10 @@ struct InstallationOptions: ParsableArguments {
     var memory: Int?
 
     @Flag(help: "Write the files, but don't start the service.") var noStart: Bool = false
-    @Flag(help: "Replace an existing configuration, which is kept with the suffix .old. Data is never replaced.") var force: Bool = false
+    @Flag(
+        help:
+            "Replace an existing configuration, which is kept with the suffix .old. Data is never replaced. join also goes on if a node is unreachable."
+    ) var force: Bool = false
     @OptionGroup var output: OutputOptions
 
     var installation: Installation {

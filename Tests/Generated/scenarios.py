@@ -159,6 +159,7 @@ SCENARIOS: dict[str, Callable[[Operator], str]] = {
     ".id": Operator.transaction_id,
     ".kill": Operator.kill_session,
     ".on": lambda o: o.both(f".on {o.other.number} .inspect"),
+    ".reach": lambda o: o.both(f".reach {o.other.address}"),
     ".token": Operator.token,
     ".pause": lambda o: o.paused(lambda: o.dot(o.master, ".pause"), lambda: o.dot(o.slave, ".resume")),
     ".resume": lambda o: o.both(".resume"),

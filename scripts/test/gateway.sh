@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Tests the ways in which an application keeps one address, on machines in network namespaces.
+# Tests a cluster from init and its gateway, on machines in network namespaces.
 set -euo pipefail
 # shellcheck source=scripts/lib/common.sh
 source "$(dirname "$0")/../lib/common.sh"
@@ -10,12 +10,14 @@ usage: scripts/test/gateway.sh [part ...]
 
   applications   WordPress and MediaWiki use localhost through a gateway, while each of three machines is powered off as the master
   keepalived     the manual's example moves a virtual IP away from a machine that is off, or whose node is down
+  percona        the manual's commands for pt-online-schema-change, through a gateway and with TLS
+  firewall       join and doctor find a node port that is closed in one direction
 
-Without a part, it runs both. They need root, and the exit code is 77 without it. \$DDBNODE names a binary to test instead of building one.
+Without a part, it runs all. They need root, and the exit code is 77 without it. \$DDBNODE names a binary to test instead of building one.
 TEXT
 }
 
-all=(applications keepalived)
+all=(applications keepalived percona firewall)
 for part in "$@"; do
     case $part in -h | --help) usage; exit 0 ;; esac
     [[ " ${all[*]} " == *" $part "* ]] || { printf 'gateway.sh: there is no part %s\n\n' "$part" >&2; usage >&2; exit 2; }
@@ -24,6 +26,7 @@ done
 packages+=(python3 iproute2 curl)
 if [[ $* == *applications* ]]; then packages+=(php-cli php-mysql php-xml php-mbstring php-intl php-gd php-getid3); fi
 if [[ $* == *keepalived* ]]; then packages+=(keepalived); fi
+if [[ $* == *percona* ]]; then packages+=(percona-toolkit); fi
 need_binary
 
 unpacked=$root/.build/compatibility/packages

@@ -35,6 +35,8 @@ package enum AdminCommand: Equatable, Sendable {
     case history
     /// Reports the facts about this node that `ddbnode doctor` judges.
     case inspect
+    /// Tries to open a TCP connection from this node.
+    case reach(NodeAddress)
     case createToken(lifetimeSeconds: Int)
     /// Creates a token that yields only keys for gateways.
     case createGatewayToken(lifetimeSeconds: Int)
@@ -58,6 +60,7 @@ package enum AdminCommand: Equatable, Sendable {
         case .status: ".status"
         case .settings: ".settings"
         case .inspect: ".inspect"
+        case .reach(let address): ".reach \(address)"
         case .listTokens: ".token list"
         case .backup(let action, let message): ".backup \(action.rawValue) \(message)"
         case .importing(let action, let message): ".import \(action.rawValue) \(message)"
@@ -70,7 +73,7 @@ package enum AdminCommand: Equatable, Sendable {
     /// The command as the audit log records it. Nil if it is not audited.
     package var auditText: String? {
         switch self {
-        case .status, .nodes, .events, .digests, .sessions, .settings, .overview, .history, .inspect, .listTokens: nil
+        case .status, .nodes, .events, .digests, .sessions, .settings, .overview, .history, .inspect, .reach, .listTokens: nil
         case .importing(let action, _): action == .status ? nil : "import \(action.rawValue)"
         case .backup(let action, _): action == .status || action == .archiveEnd ? nil : "backup \(action.rawValue)"
         case .createToken(let seconds): "token create \(seconds)"
@@ -98,7 +101,7 @@ package enum AdminCommand: Equatable, Sendable {
         switch self {
         case .verify, .promote, .rebuild, .pause, .resume, .digests, .sessions, .settings, .importing, .backup, .revokeGatewayKey: true
         case .status, .nodes, .events, .remove, .switchover, .acknowledge, .reload, .restart, .shutdown: false
-        case .overview, .history, .inspect, .createToken, .createGatewayToken, .listTokens, .revokeToken, .redeemToken, .relayed: false
+        case .overview, .history, .inspect, .reach, .createToken, .createGatewayToken, .listTokens, .revokeToken, .redeemToken, .relayed: false
         }
     }
 }

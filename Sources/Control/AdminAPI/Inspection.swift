@@ -26,6 +26,8 @@ package struct Inspection: Equatable, Sendable {
         case keyless, nonTransactional = "non_transactional"
         /// The first tables that MariaDB replicates wrongly, each with a column, a reason, a semicolon and a remedy.
         case diverging
+        /// The IDs of the members to which this node cannot connect, each with the reason.
+        case unreachable
         /// The reason why a part of the inspection failed.
         case error
     }

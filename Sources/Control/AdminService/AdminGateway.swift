@@ -84,6 +84,9 @@ package struct AdminGateway {
         case .createToken where !client.isOperator:
             let advice = "connect through the node's data directory, with the cluster's secret, or with a certificate of tls.operators"
             done(ReplyError(.adminRefused, "an account may not create join tokens: \(advice)"))
+        // The command shows what listens in the node's network.
+        case .reach, .relayed(_, .reach):
+            done(client.isOperator ? nil : ReplyError(.adminRefused, "an account may not run .reach: connect through the node's data directory"))
         // An import creates accounts with any privileges, and a restored table can have any table's rows.
         case .importing(.start, _), .relayed(_, .importing(.start, _)), .backup(.restoreTable, _), .relayed(_, .backup(.restoreTable, _)):
             Privilege.operateCluster.check(client) { refusal in

@@ -1,6 +1,7 @@
 import Authentication
 import EventLoop
 import HTTPProtocol
+import NodeConfig
 import SessionRuntime
 import SystemIO
 import TLS
@@ -71,10 +72,16 @@ final class HTTPConnection: ChannelHandler {
         channel.pauseReading()
         renewDeadline()
         let encryption: Encryption = service.environment.sharedState.encryption
-        guard encryption.meetsTLSRequirement(channel) else {
+        guard encryption.meetsTLSRequirement(channel) || isPlainProbe(request) else {
             return sendResponse(HTTPResponse(.forbidden, error: "this node accepts only TLS connections (tls.clients is \"require\"): use https"))
         }
         if encryption.isCertificateRevoked(channel.transport) { channel.close() } else { requestHandler(self, request) }
+    }
+
+    /// `/` is the dashboard for a browser, whose login must not be typed into a page that came without TLS.
+    private func isPlainProbe(_ request: HTTPRequest) -> Bool {
+        service.environment.settings.http.allowsPlainProbes && (request.path == "/metrics" || Probe(path: request.path) != nil)
+            && request.headers["accept"]?.contains("text/html") != true
     }
 
     func sendResponse(_ response: HTTPResponse) {

@@ -18,6 +18,12 @@ package struct DatabaseSizing: Equatable, Sendable {
         redoLogBytes = max(Self.defaultRedoLogBytes, redo / ByteSize.mebibyte * ByteSize.mebibyte)
     }
 
+    /// A pool gains nothing beyond the data's size. This one leaves room for the data to double.
+    func bufferPoolBytes(forTableBytes tables: Int) -> Int {
+        let step: Int = Self.defaultBufferPoolBytes
+        return min(bufferPoolBytes, (min(tables, bufferPoolBytes) * 2 / step + 1) * step)
+    }
+
     package var options: [String: String] {
         [
             "innodb_buffer_pool_size": ByteSize.option(bufferPoolBytes),

@@ -37,6 +37,7 @@ package struct Diagnosis: Sendable {
     package init(
         _ cluster: ClusterOverview, inspections: [Int: Inspection], clockOffsetsMs: [Int: Int], sharedKeys: [String]
     ) {
+        checkConnections(cluster, inspections)
         checkHealth(cluster, inspected: Set(inspections.keys))
         let stores = inspections.filter { cluster.member($0.key)?.isWitness == false }
         let surveyed = stores.filter { $0.value[.keylessTableCount] != nil }
@@ -60,14 +61,30 @@ package struct Diagnosis: Sendable {
         findings.append(Finding(check: check, nodes: nodes, message: message, fix: fix))
     }
 
+    /// A node that is down is left to `checkHealth`.
+    private mutating func checkConnections(_ cluster: ClusterOverview, _ inspections: [Int: Inspection]) {
+        for node in cluster.members where node.state != nil || node.isLinked {
+            let reasons: [Int: String] = inspections.compactMapValues { $0[.unreachable, "\(node.id)"] }
+            guard !reasons.isEmpty || node.state == nil else { continue }
+            let sources: [Int] = reasons.isEmpty ? [cluster.reportedBy] : reasons.keys.sorted()
+            let listed: String = sources.map { "node \($0) (\(reasons[$0] ?? "it gets no answer"))" }.joined(
+                separator: ", ")
+            add(
+                "connection", [node.id] + sources,
+                "Node \(node.id) runs, but \(node.address) cannot be reached from \(listed). It could not serve those nodes as master.",
+                "Open that port to all other nodes, or correct listen and advertise in its configuration.")
+        }
+    }
+
     private mutating func checkHealth(_ cluster: ClusterOverview, inspected: Set<Int>) {
-        for node in cluster.members {
+        for node in cluster.members where node.state != nil || !node.isLinked {
             if let problem = node.problem {
                 let fix =
                     node.state == nil
                     ? "Start it, or run ddbnode remove \(node.id) if it is lost." : Self.troubleshooting
                 add(
-                    "node", [node.id], "Node \(node.id) \(problem)." + (node.health.isEmpty ? "" : " " + node.health),
+                    "node", [node.id],
+                    "Node \(node.id) \(problem)." + (node.ownProblems.isEmpty ? "" : " " + node.ownProblems),
                     fix)
             } else if !inspected.contains(node.id) {
                 add(
@@ -80,7 +97,9 @@ package struct Diagnosis: Sendable {
         let fix =
             isTooSmall ? "Add nodes until three vote: ddbnode token create prints the command." : Self.troubleshooting
         add(
-            "redundancy", [], cluster.verdict + (cluster.master.flatMap { isTooSmall ? nil : " " + $0.health } ?? ""),
+            "redundancy", [],
+            cluster.verdict
+                + (cluster.master.flatMap { isTooSmall || $0.ownProblems.isEmpty ? nil : " " + $0.ownProblems } ?? ""),
             fix)
     }
 
@@ -162,9 +181,10 @@ package struct Diagnosis: Sendable {
         }
         if let pool = facts[.variable, "innodb_buffer_pool_size"].flatMap({ Int($0) }), let memory = facts[.memoryBytes]
         {
-            let advised = DatabaseSizing(memoryBytes: memory).bufferPoolBytes
             let tables = facts[.tableBytes] ?? 0
-            if pool <= advised / 2, pool <= DatabaseSizing.defaultBufferPoolBytes || pool < tables {
+            let sizing: DatabaseSizing = DatabaseSizing(memoryBytes: memory)
+            let advised: Int = sizing.bufferPoolBytes(forTableBytes: tables)
+            if pool < tables, pool <= sizing.bufferPoolBytes / 2 {
                 add(
                     "buffer-pool", [id],
                     "Node \(id) has a buffer pool of \(ByteSize.text(pool)) for \(ByteSize.text(tables)) of tables, with \(ByteSize.text(memory)) of memory.",

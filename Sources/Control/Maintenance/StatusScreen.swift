@@ -17,12 +17,18 @@ package enum StatusScreen {
         let header = ["NODE", "ADDRESS", "ROLE", "STATE", "LAG", "CLIENTS", "DISK FREE", "VERSION", "MARIADB"]
         var notes = cluster.members.flatMap { node in
             [
-                node.problem.map { "Node \(node.id) \($0). " + node.health },
+                node.problem.map {
+                    "Node \(node.id) \($0)." + (node.ownProblems.isEmpty ? "" : " " + node.ownProblems)
+                },
                 node.progress.isEmpty ? nil : "Node \(node.id): \(node.progress)",
             ]
         }.compactMap(\.self)
         if notes.isEmpty, cluster.level != .well, let master = cluster.master {
-            notes = ["Node \(master.id): \(master.health)"]
+            if !master.ownProblems.isEmpty {
+                notes = ["Node \(master.id): \(master.ownProblems)"]
+            } else if cluster.members.count(where: \.votes) < 3 {
+                notes = ["Automatic failover needs three voting nodes, of which one may be a witness."]
+            }
         }
         let gateways: [[String?]] = cluster.gateways.map {
             [$0.name, $0.address, "\($0.clientCount)", $0.version, $0.keyID.isEmpty ? nil : $0.keyID]

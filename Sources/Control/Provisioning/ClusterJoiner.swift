@@ -33,6 +33,17 @@ package struct ClusterJoiner {
         {
             throw CommandFailure(refusal)
         }
+        let problems: [String] = ReachabilityCheck(
+            installation: installation, issuer: token.issuer, secret: grant.secret
+        ).problems(terminal)
+        guard problems.isEmpty || installation.replacesFiles else {
+            let advice: String =
+                "Open the node port in both directions, or give another address with --listen. --force joins anyway."
+            throw CommandFailure(
+                (["nothing was changed, because the nodes must reach each other:"] + problems + [advice]).joined(
+                    separator: "\n"))
+        }
+        problems.forEach(terminal.warn)
         var leading = ConfigurationText()
         leading.set("role", (installation.isWitness ? NodeKind.witness : .slave).rawValue)
         leading.set("master", grant.master == installation.address ? token.issuer : grant.master)

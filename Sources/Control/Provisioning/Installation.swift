@@ -29,7 +29,7 @@ package struct Installation {
     package var isWitness: Bool = false, replacesFiles: Bool = false, startsService: Bool = true
     /// The value of `database.program`.
     package var serverProgram: String?
-    private let bindHost: String
+    let bindHost: String
 
     package init(address: NodeAddress, configPath: String, dataPath: String) {
         self.address = address
@@ -145,12 +145,17 @@ package struct Installation {
     {
         var text = leading
         if bindHost != address.host { text.set("advertise", address) }
-        for (key, _, address) in listeners { text.set(key, address) }
+        for (key, _, listen) in listeners {
+            let port: UInt16? = NodeAddress(listen).flatMap { key != "listen" && $0.host == bindHost ? $0.port : nil }
+            text.set(key, port.map { ":\($0)" } ?? listen)
+        }
+        text.set("http.plainProbes", json: "true")
         text.set("data", dataPath)
         text.set("cluster.name", cluster)
         text.set("cluster.secretFile", companionPath("secret"))
         guard !isWitness else { return text }
         if let serverProgram { text.set("database.program", serverProgram) }
+        if let memoryBytes { text.set("database.memoryBytes", json: "\(max(1, memoryBytes))") }
         var path = dataPath
         while FileTree.freeBytes(in: path) == nil, path != "/" { path = TextFile.parentDirectory(of: path) }
         let memory = memoryBytes ?? MachineResources().memoryBytes ?? 0

@@ -8,6 +8,9 @@ package struct ClusterOverview: Equatable, Sendable {
         /// Nil if the node does not answer.
         package var state: MemberState?
         package var isMaster: Bool = false, isWitness: Bool = false, votes: Bool = false, isServing: Bool = false
+        /// Whether the master hears the node on the link that the node has opened.
+        package var isLinked: Bool = false
+        package var masterPortAddress: String = ""
         /// A phrase that follows "node N".
         package var problem: String?
         package var applied: Position?
@@ -22,6 +25,9 @@ package struct ClusterOverview: Equatable, Sendable {
 
         package var role: String { isWitness ? "witness" : state == nil ? "unknown" : isMaster ? "master" : "slave" }
 
+        /// The node's own `health`, unless that says that all is well, which may be untrue of the cluster.
+        package var ownProblems: String { health.hasPrefix("All is well") ? "" : health }
+
         /// Whether the node does its share of the work: it serves as master, votes as witness, or replicates with little lag.
         package var isWorking: Bool { state?.isWorking == true && isServing && (isMaster || isWitness || lagMs.map { $0 <= 5000 } == true) }
 
@@ -32,7 +38,8 @@ package struct ClusterOverview: Equatable, Sendable {
                 ("serving", .boolean(isServing)), ("problem", .text(problem)), ("applied", .text(applied?.description)), ("lag_ms", .number(lagMs)),
                 ("clients", .number(clientCount)), ("disk_free_bytes", .number(diskFreeBytes)), ("disk_size_bytes", .number(diskSizeBytes)),
                 ("started_at_ms", .number(startedAtUnixMs)), ("version", text(version)), ("database_version", text(databaseVersion)),
-                ("mysql", text(mysqlAddress)), ("health", text(health)), ("progress", text(progress)),
+                ("mysql", text(mysqlAddress)), ("health", text(health)), ("progress", text(progress)), ("linked", .boolean(isLinked)),
+                ("master_port", text(masterPortAddress)),
             ]
         }
 
@@ -56,6 +63,8 @@ package struct ClusterOverview: Equatable, Sendable {
             mysqlAddress = values["mysql"] ?? ""
             health = values["health"] ?? ""
             progress = values["progress"] ?? ""
+            isLinked = values["linked"] == "true"
+            masterPortAddress = values["master_port"] ?? ""
         }
     }
 
@@ -77,6 +86,17 @@ package struct ClusterOverview: Equatable, Sendable {
 
     package var master: Member? { members.first(where: \.isMaster) }
     package func member(_ id: Int) -> Member? { members.first { $0.id == id } }
+
+    /// Returns the members with this address, else those with this host, else those whose host name begins with this label.
+    ///
+    /// A replaced node shares its address with its successor, which is the one that counts.
+    package func memberIDs(named name: String) -> [Int] {
+        if let member = members.last(where: { $0.address == name }) { return [member.id] }
+        let hosts: [(id: Int, address: NodeAddress)] = members.compactMap { member in NodeAddress(member.address).map { (member.id, $0) } }
+        let exact: [Int] = hosts.filter { $0.address.host.lowercased() == name.lowercased() }.map(\.id)
+        return exact.isEmpty
+            ? hosts.filter { !$0.address.isNumeric && $0.address.host.lowercased().hasPrefix(name.lowercased() + ".") }.map(\.id) : exact
+    }
 
     private static let healthNames: [ClusterSummary.HealthLevel: String] = [.well: "healthy", .warning: "degraded", .critical: "unavailable"]
     package var healthName: String { Self.healthNames[level] ?? "" }

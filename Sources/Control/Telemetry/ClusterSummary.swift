@@ -27,6 +27,8 @@ package struct ClusterSummary: Sendable {
     private var memberIDs: [Int] { Set(configuration.members.map { Int($0.id.rawValue) } + [localReport.id]).sorted() }
     private func report(_ id: Int) -> NodeReport? { reports.first { $0.id == id } }
 
+    private func isLinked(_ id: Int) -> Bool { masterReport?.linkedNodeIDs.split(separator: " ").contains("\(id)") == true }
+
     package var healthVerdict: (level: HealthLevel, explanation: String) {
         if localReport.state == .removed { return (.critical, "This node was removed from the cluster, and knows nothing of it: ask another.") }
         let reached = configuration.voters.count { report(Int($0.rawValue)) != nil }
@@ -57,7 +59,9 @@ package struct ClusterSummary: Sendable {
 
     /// Returns the node's problem as a phrase that follows "node N", or nil if it has none.
     package func problem(of id: Int) -> String? {
-        guard let node = report(id) else { return "does not answer" }
+        guard let node = report(id) else {
+            return isLinked(id) ? "follows the master, but does not answer node \(localReport.id)" : "does not answer"
+        }
         if node.state == .removed { return "was removed from the cluster" }
         if node.state == .takingOver { return "takes over as master" }
         if node.state == .takingSnapshot { return "is being built from a snapshot" }
@@ -79,6 +83,7 @@ package struct ClusterSummary: Sendable {
             node.votes = member.map { $0.kind != .learner } ?? false
             node.problem = problem(of: id)
             node.isWitness = member?.kind == .witness
+            node.isLinked = isLinked(id)
             guard let report = report(id) else { return node }
             node.state = report.state
             node.isMaster = id == masterReport?.id
@@ -89,6 +94,7 @@ package struct ClusterSummary: Sendable {
             node.version = report.version
             node.databaseVersion = report.databaseVersion
             node.mysqlAddress = report.mysqlAddress
+            node.masterPortAddress = report.masterPortAddress
             node.diskFreeBytes = report.diskFreeBytes
             node.diskSizeBytes = report.diskSizeBytes
             node.startedAtUnixMs = report.startedAtUnixMs
@@ -128,6 +134,7 @@ package struct ClusterSummary: Sendable {
             ("role", .text(node.isMaster ? "leader" : node.isWitness ? "witness" : "replica")),
             ("state", .text(node.state == .serving ? "running" : "\(node.state)")),
             ("host", .text(drivers?.host)), ("port", .number(drivers.map { Int($0.port) })),
+            ("master_port", .text(node.masterPortAddress.isEmpty ? nil : node.masterPortAddress)),
             ("api_url", .text(node.httpURL.isEmpty ? nil : node.httpURL)),
             ("timeline", .number(node.epoch)), ("applied", .text(node.appliedPosition)), ("lag", .number(node.lagBytes)),
             ("lag_ms", .number(node.lagMs)),

@@ -49,6 +49,9 @@ package struct NodeReport: Equatable, Sendable {
     package var diskFreeBytes: Int?
     package var diskSizeBytes: Int?
     package var startedAtUnixMs: Int?
+    package var masterPortAddress: String = ""
+    /// On a master, the IDs of the nodes that it hears on their own links, separated by spaces.
+    package var linkedNodeIDs: String = ""
     /// Whether `healthText` describes a problem.
     package var hasHealthProblem: Bool = false
 
@@ -86,7 +89,7 @@ extension NodeReport {
     private static var textKeyPaths: [WritableKeyPath<Self, String>] {
         [
             \.roleName, \.stateName, \.healthText, \.appliedPosition, \.mysqlAddress, \.httpURL, \.healthProblems, \.progressText, \.lastEventID,
-            \.version, \.databaseVersion,
+            \.version, \.databaseVersion, \.masterPortAddress, \.linkedNodeIDs,
         ]
     }
     private static var flagKeyPaths: [WritableKeyPath<Self, Bool>] {

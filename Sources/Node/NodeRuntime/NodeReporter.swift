@@ -263,6 +263,7 @@ extension NodeReporter: MonitoredNode {
         report.appliedPosition = "\(context.appliedPosition.value)"
         report.clientCount = clients.sharedState.slots.clientCount
         report.mysqlAddress = mysqlAddress.map(replacingWildcardHost) ?? ""
+        report.masterPortAddress = masterPortAddress.map(replacingWildcardHost) ?? ""
         report.httpURL = httpAddress.map { "\(scheme)://\(replacingWildcardHost($0))/" } ?? ""
         report.isDatabaseHealthy = context.database.isUp && probe.healthProblem == nil
         report.databaseUnresponsiveMs = probe.unansweredPingMs
@@ -279,6 +280,7 @@ extension NodeReporter: MonitoredNode {
         report.hasAutomaticFailover = isAutoFailoverActive
         report.isInContactWithMaster = roles.leaderLink?.hasRecentHeartbeat ?? false
         if let master = roles.current.master, let redundancy {
+            report.linkedNodeIDs = redundancy.reachableNodes.map { "\($0.id)" }.joined(separator: " ")
             report.writeQuota = master.throttle.quota
             report.failoverEstimateMs = master.throttle.failoverEstimateMs
             report.failuresTolerated =

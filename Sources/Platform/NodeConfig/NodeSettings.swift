@@ -84,6 +84,8 @@ package struct HTTPSettings: Sendable, Equatable {
     package var listenMode = ListenMode.automatic
     /// This node's labels. An HTTP health check with `tag_<name>=<value>` parameters passes only if they match these labels.
     package var tags: [String: String] = [:]
+    /// Whether probes and metrics need no TLS although `tls.clients` requires it.
+    package var allowsPlainProbes: Bool = false
 
     package static let portOffset: UInt16 = 200
 }
@@ -188,6 +190,8 @@ package struct DatabaseSettings: Sendable, Equatable {
     package var installProgramPath: String?
     /// The directory of the scripts that run once, when this node bootstraps a cluster.
     package var initScriptsPath: String = "/docker-entrypoint-initdb.d"
+    /// The memory that the node may use, or nil for all of the machine's.
+    package var memoryBytes: Int?
     /// Additional mariadbd options.
     package var options: [DatabaseOption] = []
     /// The server's Unix socket. External mode requires either this or `host`.

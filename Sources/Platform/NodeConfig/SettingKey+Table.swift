@@ -47,6 +47,9 @@ extension SettingKey {
             "http.tags", \.http.tags, .tags, reloadable: true,
             "Labels of this node, such as `{\"dc\": \"east\"}`. The probe `/replica?tag_dc=east` passes only on nodes with that label."),
         SettingKey(
+            "http.plainProbes", \.http.allowsPlainProbes, .boolean, reloadable: true,
+            "Whether probes and `/metrics`, which need no login, are served without TLS although `tls.clients` is `require`."),
+        SettingKey(
             "master", \.masterAddress, connectAddressFormat.optional(), flag: FlagBinding("--master", \.masterAddress),
             "The address at which a slave, witness or gateway reaches the cluster. It is not allowed for a master."),
         SettingKey(
@@ -127,6 +130,9 @@ extension SettingKey {
         SettingKey(
             "database.initScripts", \.database.initScriptsPath, .path,
             "A directory of [scripts](Containers.md#first-start) that run once, when this node bootstraps a cluster. It need not exist."),
+        SettingKey(
+            "database.memoryBytes", \.database.memoryBytes, ValueFormat.integer(1...1 << 50).optional(), reloadable: true,
+            fallback: "the machine's or the cgroup's memory", "The node's share of the memory, within which `ddbnode doctor` advises a buffer pool."),
         SettingKey(
             "database.options", \.database.options, .databaseOptions,
             "Additional [server options](#server-options) for a private database, such as `{\"innodb_buffer_pool_size\": \"1G\"}`."),

@@ -6,6 +6,7 @@ import Glibc
 /// A check is skipped if one of its settings is already invalid, to avoid reporting the same mistake twice.
 extension SettingsDraft {
     mutating func validate() {
+        fillInListenHosts()
         if settings.role == .gateway { return checkGateway() }
         for key in ["gateway.key", "gateway.keyFile"] where isSpecified(key) { recordError(key, "is for a gateway only: take this out") }
         checkRole()
@@ -16,6 +17,19 @@ extension SettingsDraft {
         checkDatabase()
         checkDataDirectory()
         checkReplication()
+    }
+
+    /// An address without a host takes that of `listen`, so that a node moves by a change of one key.
+    private mutating func fillInListenHosts() {
+        let modes: [(String, WritableKeyPath<NodeSettings, ListenMode>)] = [
+            ("mysql.listen", \.mysql.listenMode), ("mysql.masterListen", \.mysql.masterListenMode), ("http.listen", \.http.listenMode),
+        ]
+        for (key, path) in modes {
+            guard case .addresses(let addresses) = settings[keyPath: path], addresses.contains(where: \.host.isEmpty) else { continue }
+            if !isSpecified("listen") { recordError(key, "has no host, and takes that of listen: set listen, or give host:port") }
+            let host: String = settings.listenAddress?.host ?? "127.0.0.1"
+            settings[keyPath: path] = .addresses(addresses.map { $0.host.isEmpty ? NodeAddress(host: host, port: $0.port) : $0 })
+        }
     }
 
     private mutating func checkRole() {
@@ -65,6 +79,7 @@ extension SettingsDraft {
 
     private static let gatewayKeyPrefixes: [String] = [
         "role", "master", "peers", "data", "cluster.name", "gateway.", "mysql.listen", "mysql.socket", "mysql.multiStatements", "http.listen",
+        "http.plainProbes",
         "tls.clients", "tls.certificate", "tls.key", "tls.version", "tls.ciphers", "tls.groups", "loops", "limits.connectionsMax", "limits.lineBytes",
         "limits.pipelinedRequests", "limits.idleMs", "limits.outputBufferBytes", "limits.all", "session.directPath", "failover.clientWaitMs",
         "failover.replay", "shutdown.", "log.level", "log.format",

@@ -170,7 +170,7 @@ extension ValueFormat<ListenMode> {
 
     static var listenMode: Self {
         Self(
-            "host:port, a list of up to \(addressesMax) of them, or \"off\"",
+            "host:port or :port, a list of up to \(addressesMax) of them, or \"off\"",
             read: { content in
                 let texts: [JSONValue.Content]
                 switch content {
@@ -181,7 +181,8 @@ extension ValueFormat<ListenMode> {
                 }
                 let addresses = texts.compactMap { text -> NodeAddress? in
                     guard case .string(let text) = text, text.utf8.count <= 300 else { return nil }
-                    return NodeAddress(text)
+                    // The validation replaces the empty host.
+                    return text.hasPrefix(":") ? UInt16(text.dropFirst()).map { NodeAddress(host: "", port: $0) } : NodeAddress(text)
                 }
                 return addresses.count == texts.count ? .addresses(addresses) : nil
             },

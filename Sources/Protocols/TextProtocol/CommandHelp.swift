@@ -51,6 +51,7 @@ package struct CommandHelp: Equatable, Sendable {
             "Creates, lists or revokes this node's join tokens, or revokes a gateway's key on the master."),
         CommandHelp(".import <action> [<message>]", "Serves ddbnode import on the master; .import status needs no message."),
         CommandHelp(".backup <action> [<message>]", "Serves ddbnode backup create, restore-table and log search on the master."),
+        CommandHelp(".reach <host:port>", "Tries to connect from this node to an address, for ddbnode join."),
         CommandHelp(".on <node> <command>", "Runs an operator's command on another member."),
         CommandHelp(".whoami", "Shows the session's account, how it authenticated, and whether it is an operator."),
         CommandHelp(".help", "Lists the commands."),

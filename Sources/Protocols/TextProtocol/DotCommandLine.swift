@@ -47,6 +47,7 @@ enum DotCommandLine: Equatable {
         case ".cluster": words.commandIfAtEnd(.admin(.overview))
         case ".history": words.commandIfAtEnd(.admin(.history))
         case ".inspect": words.commandIfAtEnd(.admin(.inspect))
+        case ".reach": words.next().flatMap { $0.utf8.count <= 300 ? NodeAddress($0) : nil }.flatMap { words.commandIfAtEnd(.admin(.reach($0))) }
         case ".token": parseToken(&words)
         case ".join": parseJoin(&words)
         case ".on": parseRelayed(&words)

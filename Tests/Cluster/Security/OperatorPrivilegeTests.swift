@@ -33,7 +33,7 @@ extension LongTier {
         private static let changing = [
             ".switchover", ".switchover 99", ".remove 99", ".promote", ".promote force", ".rebuild", ".shutdown", ".events", ".restart", ".reload",
             ".pause", ".resume", ".digests", ".sessions", ".settings", ".history", ".inspect", ".token list", ".token create 60", ".on 1 .restart",
-            ".import status", ".import start", ".backup status", ".backup restore-table", ".acknowledge",
+            ".import status", ".import start", ".backup status", ".backup restore-table", ".acknowledge", ".reach 127.0.0.1:1",
         ]
 
         /// Who may say a command, where clients have accounts.
@@ -43,7 +43,7 @@ extension LongTier {
             ".remove": .operators, ".switchover": .operators, ".promote": .operators, ".rebuild": .operators, ".shutdown": .operators,
             ".events": .operators, ".restart": .operators, ".reload": .operators, ".pause": .operators, ".resume": .operators, ".digests": .operators,
             ".sessions": .operators, ".settings": .operators, ".history": .operators, ".inspect": .operators, ".token": .operators, ".on": .operators,
-            ".import": .operators, ".backup": .operators, ".acknowledge": .operators,
+            ".import": .operators, ".backup": .operators, ".acknowledge": .operators, ".reach": .operators,
             ".verify": .readers, ".whoami": .clients, ".cluster": .clients, ".kill": .clients,
             ".role": .clients, ".status": .clients, ".nodes": .clients, ".format": .clients, ".wait": .clients, ".sql": .clients, ".reset": .clients,
             ".consistency": .clients, ".max-staleness": .clients, ".id": .clients, ".outcome": .clients,

@@ -85,8 +85,14 @@ on 4 sh -c 'dpkg --purge ddbnode && systemctl --quiet is-enabled ddbnode'
 on 4 sh -c 'systemctl stop ddbnode && rm -r /run/mysqld && systemctl start ddbnode'
 expect 1 through_gateway localhost
 
+say "commands find this machine's node"
+expect 'node.json: ok' on 1 ddbnode check-config
+expect pong on 1 ddbnode console -e .ping
+on 1 sh -c 'rm -f /bin/kill && systemctl reload ddbnode'
+eventually 30 expect SIGHUP on 1 ddbnode history
+
 say "switchover, upgrade and rolling restart"
-on 3 ddbnode switchover --to 2 --yes
+on 3 ddbnode switchover --to db2 --yes
 before=$(pids)
 for number in 1 2 3; do expect 'ddbnode restart --rolling' on $number dpkg -i /root/next.deb; done
 expect deleted on 1 sh -c 'readlink /proc/"$(systemctl show --value --property MainPID ddbnode)"/exe'

@@ -95,7 +95,7 @@ function card(node) {
   const work = node.role === "leader" ? "takes the writes" : node.role === "witness" ? "votes" : master ? `follows node ${master.name}` : "serves reads";
   if (level !== "critical") answeredAt.set(node.name, heardAt);
   const facts = [["address", node.address], ["last seen", level === "critical" && answeredAt.has(node.name) ? clock(answeredAt.get(node.name)) : null],
-    ["SQL at", node.port && `${node.host}:${node.port}`],
+    ["SQL at", node.master_port || (node.port && `${node.host}:${node.port}`)],
     ["clients", node.clients], ["lag", node.lag_ms == null ? null : duration(node.lag_ms)],
     ["disk free", node.disk_size_bytes ? `${size(node.disk_free_bytes)} of ${size(node.disk_size_bytes)}` : null],
     ["version", node.version], ["MariaDB", node.database_version?.split("-")[0]]];

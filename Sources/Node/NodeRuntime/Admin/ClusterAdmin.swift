@@ -12,13 +12,14 @@ import Monitoring
 import NodeCore
 import NodeLogging
 import PeerProtocol
+import PeerTransport
 import SessionRuntime
 import Slave
 import Telemetry
 
 /// Carries out every `AdminCommand`.
 @LoopActor final class ClusterAdmin: AdminHandler {
-    private lazy var inspector = SingleFlight<Inspection>(context.loop, restMs: 100) { [context] in NodeInspector(context: context).run($0) }
+    private lazy var inspector = SingleFlight<Inspection>(context.loop, restMs: 100) { [unowned self] in nodeInspector.run($0) }
     private unowned let node: any NodeServices
     private let database: DatabaseSupervisor
     private let changes: MasterChanges
@@ -38,6 +39,7 @@ import Telemetry
     private var context: NodeContext { node.context }
 
     var relay: CommandRelay { CommandRelay(context: context, elections: node.elections, handler: self) }
+    private var nodeInspector: NodeInspector { NodeInspector(context: context, address: node.elections.address(of:)) }
     private var tokens: TokenIssuer { TokenIssuer(context: context) }
 
     func perform(_ command: AdminCommand, for sender: AdminSender, done: @escaping Done) {
@@ -57,6 +59,10 @@ import Telemetry
                 node.monitor.clusterSummaryFetcher.get { done(.success(.table(AdminTable(["node", "name", "value"], $0.overview.rows)))) }
             case .history: node.monitor.eventsFetcher.get { done(.success(.table(AdminTable(Incident.columnNames, Monitor.historyRows($0))))) }
             case .inspect: inspector.get { done(.success(.table($0.table))) }
+            case .reach(let address):
+                nodeInspector.reach(address) { reason in
+                    done(.success(.presented(.fields([.text("reached", reason == nil ? "yes" : "no"), .text("why", reason ?? "-")]))))
+                }
             case .createToken(let seconds): done(.success(try tokens.create(lifetimeSeconds: seconds, isForGateways: false)))
             case .createGatewayToken(let seconds): done(.success(try tokens.create(lifetimeSeconds: seconds, isForGateways: true)))
             case .revokeGatewayKey(let id):

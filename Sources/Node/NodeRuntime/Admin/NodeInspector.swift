@@ -1,4 +1,5 @@
 import AdminAPI
+import ClusterModel
 import Consensus
 import DataDirectory
 import Dispatch
@@ -10,18 +11,44 @@ import NodeCore
 import NodeLogging
 import SystemIO
 
-/// Implements `.inspect`.
+/// Implements `.inspect` and `.reach`.
 @LoopActor struct NodeInspector {
     private static let diskQueue = DispatchQueue(label: "ddbnode.inspect")
+    private static let connectTimeoutMs: Int = 2000
 
     let context: NodeContext
+    let address: @LoopActor (Member) -> NodeAddress
+
+    /// `done` receives the reason why no connection could be opened, or nil if one could.
+    func reach(_ target: NodeAddress, _ done: @escaping @LoopActor (String?) -> Void) {
+        // The closure keeps the dialer until it has finished.
+        var dialer: Dialer?
+        dialer = Dialer(context.loop, for: context, host: target.host, port: target.port, timeoutMs: Self.connectTimeoutMs) { _, result in
+            _ = dialer.take()
+            do throws(SystemError) { close(try result.get()) } catch { return done(error.reason) }
+            done(nil)
+        }
+    }
 
     func run(_ done: @escaping @LoopActor @Sendable (Inspection) -> Void) {
+        let others: [Member] = context.membership.configuration.members.filter { $0.id != context.id }
+        var facts: Inspection = nodeFacts
+        var pendingCount: Int = others.count
+        guard pendingCount > 0 else { return addMachineFacts(to: facts, done) }
+        for member in others {
+            reach(address(member)) { reason in
+                facts[.unreachable, "\(member.id)"] = reason
+                pendingCount -= 1
+                if pendingCount == 0 { addMachineFacts(to: facts, done) }
+            }
+        }
+    }
+
+    private func addMachineFacts(to known: Inspection, _ done: @escaping @LoopActor @Sendable (Inspection) -> Void) {
         let directory = context.directory.path
-        let known = nodeFacts
         context.loop.run(on: Self.diskQueue) {
             var facts = known
-            facts[.memoryBytes] = MachineResources().memoryBytes
+            facts[.memoryBytes] = facts[.memoryBytes] ?? MachineResources().memoryBytes
             facts[.fileBytes] = Self.snapshotBytes(in: directory + "/mariadb")
             do throws(SystemError) { facts[.fsyncMicroseconds] = try Self.measureSync(in: directory) } catch { facts[.error, "disk"] = "\(error)" }
             return facts
@@ -37,6 +64,7 @@ import SystemIO
             DatabaseOption(name: $0.name, value: Inspection.redacted($0.value, ofVariable: $0.name))
         }
         for key in SettingKey.all { facts[.setting, key.path] = key.displayValue(settings) }
+        facts[.memoryBytes] = settings.database.memoryBytes
         facts[.certificateDaysLeft] = context.certificateDaysLeft
         facts[.isDiskLow] = context.probe.diskSpace.map { $0.isLow(freeBytesMin: settings.limits.diskFreeBytesMin) ? 1 : 0 }
         return facts

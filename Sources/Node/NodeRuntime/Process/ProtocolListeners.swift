@@ -61,7 +61,8 @@ import SystemIO
                 do throws(SystemError) { addresses.append(try listen(address)) } catch {
                     let advice =
                         error.code == EADDRINUSE
-                        ? "; another program listens there: stop it, or choose another with \(clientProtocol.listenSettingKey)" : ""
+                        ? "; another program listens there: stop it, or choose another with \(clientProtocol.listenSettingKey)"
+                        : "; set \(clientProtocol.listenSettingKey) to an address of this machine, or to \":\(address.port)\", which follows listen"
                     return "cannot listen on \(address) for \(clientProtocol.rawValue) clients: \(error.reason)\(advice)"
                 }
             }

@@ -361,7 +361,13 @@ struct StatementRunner {
             $0.serverStateChanged(assignments, $1)
         } done: { (error: ReplyError?) in
             guard lease.isActive else { return }
-            if let error { failAfterExecution(statement, error, stream, lease) } else { awaitQuorumAndReply(statement, end, stream, lease) }
+            if let error { return failAfterExecution(statement, error, stream, lease) }
+            let noted: ReplyStream.End = end.map { result in
+                var result: ResultEnd = result
+                if let note = GlobalAssignment.scopeNote(of: assignments) { result.infoMessage = Array(note.utf8) }
+                return result
+            }
+            awaitQuorumAndReply(statement, noted, stream, lease)
         }
     }
 

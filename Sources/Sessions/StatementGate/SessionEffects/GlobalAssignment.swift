@@ -11,6 +11,14 @@ package struct GlobalAssignment: Sendable, Equatable {
     package let name: String
     package let isDefault: Bool
 
+    /// The message for the client, if any of the assignments stays on one node.
+    package static func scopeNote(of assignments: [GlobalAssignment]) -> String? {
+        let names: [String] = assignments.map(\.name).filter { !isClusterWide($0) }
+        guard !names.isEmpty else { return nil }
+        let advice: String = names.contains("max_connections") ? " Clients are limited by limits.connectionsMax and pool.connectionsMax." : ""
+        return "The change of \(names.joined(separator: ", ")) affects only the master's own database, until it restarts.\(advice)"
+    }
+
     package static func isClusterWide(_ name: String) -> Bool {
         !perNodeNames.contains(name) && !perNodePrefixes.contains(where: name.hasPrefix) && !SystemVariable.isNodeOwned(name)
     }

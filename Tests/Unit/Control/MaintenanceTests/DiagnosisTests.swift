@@ -20,7 +20,11 @@ struct DiagnosisTests {
     @Test func `a sound cluster has no findings`() { #expect(checks { _ in } == []) }
 
     @Test func `each condition is found on its node`() {
-        #expect(checks { $0[.variable, "innodb_buffer_pool_size"] = "\(128 << 20)" } == ["buffer-pool [2]"])
+        #expect(checks { $0[.variable, "innodb_buffer_pool_size"] = "\(128 << 20)" } == [])
+        #expect(checks { ($0[.variable, "innodb_buffer_pool_size"], $0[.tableBytes]) = ("\(128 << 20)", 200 << 20) } == ["buffer-pool [2]"])
+        #expect(
+            checks { ($0[.variable, "innodb_buffer_pool_size"], $0[.tableBytes], $0[.memoryBytes]) = ("\(256 << 20)", 9 << 30, 1 << 30) } == [])
+        #expect(checks { $0[.unreachable, "3"] = "timed out" } == ["connection [3, 2]"])
         #expect(checks { ($0[.variable, "innodb_buffer_pool_size"], $0[.tableBytes]) = ("\(1 << 30)", 2 << 30) } == ["buffer-pool [2]"])
         #expect(checks { $0[.variable, "innodb_buffer_pool_size"] = "\(1 << 30)" } == [])
         #expect(checks { $0[.isDiskLow] = 1 } == ["disk-space [2]"])
