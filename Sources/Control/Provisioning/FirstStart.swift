@@ -127,7 +127,9 @@ package struct FirstStart: Sendable {
                 script.environment["PATH"] = ProgramPath.directories.joined(separator: ":")
                 if let socket { script.environment["MYSQL_UNIX_PORT"] = socket }
                 let code: Int32 = try ChildProcess(script).reap().shellCode
-                guard code == 0 else {
+                if code != 0, path == Self.timeZonesPath {
+                    log.warning("the time zone tables could not be loaded; load them with \(Self.timeZonesProgram)")
+                } else if code != 0 {
                     return
                         "the first-start script \(path) failed with exit code \(code); correct it and start the node again, which resumes at that script"
                 }

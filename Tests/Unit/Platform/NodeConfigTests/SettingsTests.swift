@@ -171,7 +171,7 @@ import Testing
             "failover.replay",
             "failover.databaseTimeoutMs", "mysql.multiStatements", "tls.clients", "tls.certificate", "tls.key", "tls.authorities", "tls.revocations",
             "tls.operators", "tls.version", "tls.ciphers", "tls.groups", "log.auditBytesMax", "cluster.secret", "cluster.secretFile",
-            "cluster.formerSecretFile", "log.slowMs", "http.tags", "gateway.key", "gateway.keyFile",
+            "cluster.formerSecretFile", "log.slowMs", "http.tags", "gateway.key", "gateway.keyFile", "http.plainProbes", "database.memoryBytes",
         ]
         for key in SettingKey.all {
             let section = String(key.path.prefix { $0 != "." })
