@@ -89,7 +89,7 @@ say "commands find this machine's node"
 expect 'node.json: ok' on 1 ddbnode check-config
 expect pong on 1 ddbnode console -e .ping
 on 1 sh -c 'rm -f /bin/kill && systemctl reload ddbnode'
-eventually 30 expect SIGHUP on 1 ddbnode history
+eventually 30 on 1 sh -c 'ddbnode history | grep "reloaded its configuration"'
 
 say "switchover, upgrade and rolling restart"
 on 3 ddbnode switchover --to db2 --yes
