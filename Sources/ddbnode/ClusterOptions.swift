@@ -60,10 +60,12 @@ struct ClusterOptions: ParsableArguments {
         return ClusterClient(access)
     }
 
+    static let defaultNode: NodeEndpoint = .address(NodeAddress(host: "127.0.0.1", port: 7001))
+
     /// The default of `ddbnode console`, which a user without access to the data directory reaches by its port.
     static var accessibleLocalNode: NodeEndpoint {
         guard case .dataDirectory(let path) = localNode, access(path + "/" + NodeEndpoint.socketName, W_OK) == 0 else {
-            return .address(NodeAddress(host: "127.0.0.1", port: 7001))
+            return defaultNode
         }
         return .dataDirectory(path)
     }
@@ -73,7 +75,7 @@ struct ClusterOptions: ParsableArguments {
         let environment = EnvironmentVariables.current
         if let data = try? environment.read("DDBNODE_DATA") { return .dataDirectory(data.value) }
         let file = configPath(nil) ?? Installation.defaultConfigPath
-        guard FileIO.exists(file) else { return .address(NodeAddress(host: "127.0.0.1", port: 7001)) }
+        guard FileIO.exists(file) else { return defaultNode }
         return .dataDirectory((try? NodeSettings.load(file: file, flags: CommandLineFlags()).get())?.dataDirectory ?? Installation.defaultDataPath)
     }
 }

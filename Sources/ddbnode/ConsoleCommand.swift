@@ -51,7 +51,10 @@ struct ConsoleCommand: ParsableCommand {
     }
 
     func run() throws {
-        var options = ConsoleOptions(place: place ?? ClusterOptions.accessibleLocalNode)
+        let tls: ConsoleTLS? = try encryption.makeConsoleTLS()
+        // Credentials are for the node's port. The data directory would make their user an operator.
+        let fallback: NodeEndpoint = user == nil && tls == nil ? ClusterOptions.accessibleLocalNode : ClusterOptions.defaultNode
+        var options = ConsoleOptions(place: place ?? fallback)
         options.statements = statements
         options.format = format
         options.database = database
@@ -59,7 +62,7 @@ struct ConsoleCommand: ParsableCommand {
         options.connectsToMaster = onMaster
         options.user = user
         options.password = try passwordFile.map(readPassword)
-        options.tls = try encryption.makeConsoleTLS()
+        options.tls = tls
         throw ExitStatus.subcommandExit(runConsole(options))
     }
 }

@@ -18,7 +18,7 @@ struct OperationOptions: ParsableArguments {
     var timeout: Int?
     @OptionGroup var cluster: ClusterOptions
 
-    private var endpoint: String? { nodes.first.flatMap { $0.contains(":") || $0.contains("/") || NodeEndpoint($0) != nil ? $0 : nil } }
+    private var endpoint: String? { nodes.first.flatMap { $0.contains(":") || $0.contains("/") ? $0 : nil } }
     /// An ID, or a member's address or host name.
     var target: String? { nodes.dropFirst(endpoint == nil ? 0 : 1).first }
 

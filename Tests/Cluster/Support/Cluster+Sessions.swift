@@ -25,6 +25,17 @@ extension Cluster {
         try waitUntil("\(old.name) follows") { try old.status("link").hasPrefix("receiving") }
     }
 
+    /// `change` is `kill`, `database` or `switchover`.
+    func changeMaster(by change: String) throws {
+        switch change {
+        case "kill": try replaceMaster()
+        case "database":
+            try master.killDatabase()
+            try waitUntil("another epoch") { leader?.standing?.epoch ?? 0 > 1 }
+        default: try Driver(master).run(".switchover")
+        }
+    }
+
     /// Makes this node the master, and waits until all nodes serve again.
     func switchOver(to target: NodeProcess) throws {
         let id = try target.status("node")

@@ -29,13 +29,7 @@ extension ClusterTier {
                 // A replay could not tell whether this gets its lock.
                 let unchecked = try driver(cluster.slave(2), after: "BEGIN", "DO GET_LOCK('u', 0)", "SELECT v FROM k", release("u"))
                 if change == "switchover" { try unchecked.run("ROLLBACK") }
-                switch change {
-                case "kill": try cluster.replaceMaster()
-                case "database":
-                    try cluster.master.killDatabase()
-                    try waitUntil("another epoch") { cluster.leader?.standing?.epoch ?? 0 > 1 }
-                default: try Driver(cluster.master).run(".switchover")
-                }
+                try cluster.changeMaster(by: change)
                 for driver in released { try driver.run("COMMIT") }
                 for holder in holders {
                     #expect(throws: DriverError.self) { try holder.run("COMMIT") }

@@ -27,13 +27,7 @@ extension ClusterTier {
                     try driver.refused(1062, "INSERT INTO t (id) VALUES (\(id))")
                     seen.append(try driver.run("SELECT * FROM t WHERE id IN (\(id), \(returned[0]))"))
                 }
-                switch change {
-                case "kill": try cluster.replaceMaster()
-                case "database":
-                    try cluster.master.killDatabase()
-                    try waitUntil("another epoch") { cluster.leader?.standing?.epoch ?? 0 > 1 }
-                default: try Driver(cluster.master).run(".switchover")
-                }
+                try cluster.changeMaster(by: change)
                 for (driver, rows) in zip(drivers, seen) {
                     let ids = rows.map { $0.prefix { $0 != "|" } }
                     #expect(try driver.run("SELECT LAST_INSERT_ID(), @@time_zone") == ["\(ids[1])|+03:00"] && driver.isInTransaction)
