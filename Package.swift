@@ -22,7 +22,8 @@ let simulated = settings + [.unsafeFlags(["-O"], .when(configuration: .debug))]
 
 /// The optimizer takes two thirds of a release build's time. These modules run no code per statement, row or transaction, so they go without.
 let unoptimized: Set = [
-    "AdminAPI", "AdminClient", "AdminService", "ConsistencyCheck", "DataDirectory", "JoinTokens", "Maintenance", "NodeConfig", "Provisioning",
+    "AdminAPI", "AdminClient", "AdminService", "ClusterConfig", "ConsistencyCheck", "DataDirectory", "JoinTokens", "Maintenance", "NodeConfig",
+    "Provisioning",
     "TableChecksums",
 ]
 
@@ -66,7 +67,8 @@ let product: [Target] = [
     program(
         "Sources/ddbnode",
         [
-            "AdminAPI", "AdminClient", "ArgumentParser", "BackupRepository", "BlockingClient", "CSystem", "ClusterModel", "Console", "EventLoop",
+            "AdminAPI", "AdminClient", "ArgumentParser", "BackupRepository", "BlockingClient", "CSystem", "ClusterConfig", "ClusterModel", "Console",
+            "EventLoop",
             "Import", "JoinTokens", "LocalDatabase", "Maintenance", "NodeConfig", "NodeLogging", "NodeRuntime", "Provisioning", "Restore", "SystemIO",
             "TLS", "Telemetry",
         ]),
@@ -74,7 +76,8 @@ let product: [Target] = [
     module(
         "Sources/Node/NodeRuntime",
         [
-            "AdminAPI", "AdminService", "Authentication", "Backup", "BackupMachine", "CSystem", "ClusterModel", "Consensus", "ConsistencyCheck",
+            "AdminAPI", "AdminService", "Authentication", "Backup", "BackupMachine", "CSystem", "ClusterConfig", "ClusterModel", "Consensus",
+            "ConsistencyCheck",
             "DataDirectory", "Digests", "EventLoop", "GatewayMachine", "HTTPFrontEnd", "JoinTokens", "LocalDatabase", "Logging", "MariaDBConnector",
             "MariaDBServer",
             "Master", "Monitoring", "MySQLFrontEnd", "MySQLProtocol", "NodeConfig", "NodeCore", "NodeLogging", "PeerProtocol", "PeerTransport",
@@ -94,13 +97,15 @@ let product: [Target] = [
     pure("Sources/Control/AdminAPI", ["ClusterModel"]),
     module("Sources/Control/AdminService", ["AdminAPI", "Authentication", "ClusterModel", "EventLoop", "NodeCore", "NodeLogging"]),
     module(
-        "Sources/Control/AdminClient", ["AdminAPI", "ClusterModel", "Console", "Maintenance", "NodeConfig", "NodeLogging", "SystemIO", "Telemetry"]),
+        "Sources/Control/AdminClient",
+        ["AdminAPI", "ClusterModel", "Console", "Digests", "Maintenance", "NodeConfig", "NodeLogging", "SystemIO", "Telemetry"]),
     pure("Sources/Control/Maintenance", ["AdminAPI", "ClusterModel", "Telemetry"]),
     module("Sources/Control/JoinTokens", ["AdminAPI", "ClusterModel", "DataDirectory", "Digests"]),
     module(
         "Sources/Control/Provisioning",
         [
-            "AdminAPI", "AdminClient", "BackupRepository", "BlockingClient", "ClusterModel", "Consensus", "Console", "DataDirectory", "Digests",
+            "AdminAPI", "AdminClient", "BackupRepository", "BlockingClient", "ClusterConfig", "ClusterModel", "Consensus", "Console", "DataDirectory",
+            "Digests",
             "EventLoop", "JoinTokens", "LocalDatabase", "Logging", "Maintenance", "MariaDBConnector", "MariaDBServer", "NodeConfig", "NodeLogging",
             "Replication", "Restore", "SystemIO", "TLS", "Telemetry",
         ]),
@@ -175,7 +180,7 @@ let product: [Target] = [
         "Sources/Cluster/PeerTransport",
         [
             "ClusterModel", "Consensus", "DataDirectory", "Digests", "EventLoop", "NodeConfig", "NodeCore", "NodeLogging", "PeerProtocol",
-            "Replication", "SystemIO", "Telemetry",
+            "Replication", "SystemIO", "TLS", "Telemetry",
         ]),
     pure("Sources/Cluster/GatewayMachine", ["ClusterModel", "PeerProtocol"]),
     pure("Sources/Cluster/BackupMachine", ["ClusterModel"]),
@@ -188,6 +193,7 @@ let product: [Target] = [
             "AdminAPI", "BinlogFormat", "CSystem", "ClusterModel", "Consensus", "DataDirectory", "Digests", "EventLoop", "LocalDatabase",
             "MariaDBConnector", "MySQLProtocol", "NodeConfig", "NodeLogging", "Replication", "SystemIO",
         ]),
+    module("Sources/Storage/ClusterConfig", ["DataDirectory", "Digests", "NodeConfig", "SystemIO"]),
     module("Sources/Storage/DataDirectory", ["CSystem", "ClusterModel", "Consensus", "Digests", "EventLoop", "SystemIO"]),
 
     module(
@@ -217,7 +223,8 @@ let product: [Target] = [
     module(
         "Sources/Cluster/Backup",
         [
-            "AdminAPI", "BackupMachine", "BackupRepository", "BlockingClient", "ClusterModel", "Consensus", "DataDirectory", "Digests", "EventLoop",
+            "AdminAPI", "BackupMachine", "BackupRepository", "BlockingClient", "ClusterConfig", "ClusterModel", "Consensus", "DataDirectory",
+            "Digests", "EventLoop",
             "LocalDatabase", "MariaDBConnector", "MariaDBServer", "NodeConfig", "NodeCore", "NodeLogging", "ReplicationLog", "Restore", "Snapshots",
             "SystemIO", "Telemetry",
         ]),
@@ -349,7 +356,7 @@ let testTargets: [Target] = [
     tests("Tests/Unit/MariaDB/ImportMachineTests", ["AdminAPI", "ClusterModel", "ImportMachine"]),
     tests("Tests/Unit/MariaDB/ImportTests", ["AdminAPI", "BinlogFormat", "BlockingClient", "ClusterModel", "Digests", "Import"]),
     tests("Tests/Unit/Model/ClusterModelTests", ["ClusterModel"]),
-    tests("Tests/Unit/Platform/NodeConfigTests", ["ClusterModel", "NodeConfig"]),
+    tests("Tests/Unit/Platform/NodeConfigTests", ["ClusterConfig", "ClusterModel", "NodeConfig", "SystemIO"]),
     tests("Tests/Unit/Platform/TLSTests", ["EventLoop", "TLS"]),
     tests("Tests/Unit/Protocols/BinlogFormatTests", ["BinlogFormat", "ClusterModel"], resources: [.copy("Golden")]),
     tests("Tests/Unit/Protocols/HTTPProtocolTests", ["HTTPProtocol"]),

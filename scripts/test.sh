@@ -32,7 +32,7 @@ The default tiers run every feature end to end at least once:
   11.8        the component, cluster and long tiers on MariaDB 11.8, in a Debian 13 root; needs root
   release     the cluster and long tiers on the release binary
   deployment  the package under systemd, the container's entry point, the Helm chart and the Spider example; needs root
-  gateway     WordPress and MediaWiki behind a gateway while machines are powered off, keepalived, a schema change and closed ports; needs root
+  gateway     WordPress and MediaWiki behind a gateway while machines are powered off, keepalived, a schema change, closed ports and a distant slave; needs root
   watching    Prometheus, a browser and HAProxy through a slave's lag and a failover
   fuzz        a minute for each parser of what comes from outside
 

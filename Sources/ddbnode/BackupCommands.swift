@@ -3,6 +3,7 @@ import AdminClient
 import ArgumentParser
 import BackupRepository
 import BlockingClient
+import ClusterConfig
 import ClusterModel
 import Glibc
 import NodeConfig
@@ -11,12 +12,8 @@ import Restore
 import SystemIO
 import Telemetry
 
-/// The options that name a repository. They default to this machine's node's settings.
-struct RepositoryOptions: ParsableArguments {
-    @Option(help: ArgumentHelp("A directory, or s3://bucket/prefix (default: that of this machine's node).", valueName: "location"))
-    var repository: String?
-
-    @Option(help: ArgumentHelp("The file with the repository's key.", valueName: "file")) var keyFile: String?
+/// The options that say how to reach an object store.
+struct StoreOptions: ParsableArguments {
     @Option(help: ArgumentHelp("An S3-compatible store (default: AWS_ENDPOINT_URL, else Amazon S3).", valueName: "url")) var endpoint: String?
     @Option(help: ArgumentHelp("The store's region (default: AWS_REGION, else us-east-1).", valueName: "name")) var region: String?
     @Option(help: ArgumentHelp("A PEM file with the store's private CA (default: AWS_CA_BUNDLE).", valueName: "file")) var caFile: String?
@@ -24,10 +21,31 @@ struct RepositoryOptions: ParsableArguments {
     @Option(help: ArgumentHelp("auto, path or virtual-host: where a request names the bucket.", valueName: "style"), transform: parseAddressing)
     var addressing: BackupSettings.Addressing?
 
-    var isGiven: Bool { repository ?? keyFile ?? endpoint ?? region ?? caFile != nil || addressing != nil }
+    var isGiven: Bool { endpoint ?? region ?? caFile != nil || addressing != nil }
+
+    func apply(to settings: inout BackupSettings) {
+        settings.endpoint = endpoint ?? settings.endpoint
+        settings.region = region ?? settings.region
+        settings.caFile = caFile ?? settings.caFile
+        settings.addressing = addressing ?? settings.addressing
+    }
+}
+
+/// The options that name a repository. They default to this machine's node's settings.
+struct RepositoryOptions: ParsableArguments {
+    @Option(help: ArgumentHelp("A directory, or s3://bucket/prefix (default: that of this machine's node).", valueName: "location"))
+    var repository: String?
+
+    @Option(help: ArgumentHelp("The file with the repository's key.", valueName: "file")) var keyFile: String?
+    @OptionGroup var store: StoreOptions
+
+    var isGiven: Bool { repository ?? keyFile != nil || store.isGiven }
 
     /// The settings of this machine's node, as far as it has any.
-    var node: NodeSettings { NodeSettings.loadValidParts(file: configPath(nil) ?? Installation.defaultConfigPath, environment: .current) }
+    var node: NodeSettings {
+        SettingsSource(file: configPath(nil) ?? Installation.defaultConfigPath, environment: .current)
+            .loadValidPartsOfNode()
+    }
 
     func restoration(needsRepository: Bool = true) throws -> Restoration {
         var settings: BackupSettings = node.backup
@@ -37,10 +55,7 @@ struct RepositoryOptions: ParsableArguments {
         }
         settings.repository = repository ?? settings.repository
         settings.keyFile = keyFile ?? settings.keyFile
-        settings.endpoint = endpoint ?? settings.endpoint
-        settings.region = region ?? settings.region
-        settings.caFile = caFile ?? settings.caFile
-        settings.addressing = addressing ?? settings.addressing
+        store.apply(to: &settings)
         guard settings.repository?.isEmpty == false || !needsRepository else { throw ValidationError("Name the repository with --repository.") }
         return Restoration(settings, machine: node.database)
     }
@@ -135,7 +150,8 @@ extension RestoredDatabase {
 
 struct BackupCommand: ParsableCommand {
     static let configuration: CommandConfiguration = CommandConfiguration(
-        commandName: "backup", abstract: "Create, list and verify backups.", subcommands: [Create.self, List.self, Verify.self, RemoveScratch.self])
+        commandName: "backup", abstract: "Turn on, create, list and verify backups.",
+        subcommands: [EnableBackupCommand.self, AllowBackupCommand.self, Create.self, List.self, Verify.self, RemoveScratch.self])
 
     struct Create: ParsableCommand {
         static let configuration: CommandConfiguration = CommandConfiguration(abstract: "Take a base backup now, from a slave if there is one.")

@@ -1,4 +1,5 @@
 import ArgumentParser
+import ClusterConfig
 import ClusterModel
 import LocalDatabase
 import NodeConfig
@@ -20,9 +21,19 @@ struct CheckConfig: ParsableCommand {
 
     @OptionGroup var node: NodeFlags
 
+    /// Adds the cluster's values, if the node's data directory has them and this user may read it.
+    private static func withClusterValues(_ own: NodeSettings, _ source: SettingsSource) -> NodeSettings {
+        guard let directory = own.dataDirectory, let stored = try? ConfigurationFile(in: directory).read(), !stored.values.isEmpty,
+            let resolved = try? SettingsResolver(source, directory: directory).resolve(stored, node: nil, check: { _ in nil })
+        else { return own }
+        for (key, reason) in resolved.refusals.sorted(by: <) { printError("warning: the node would ignore the cluster's \(key): \(reason)") }
+        return resolved.settings
+    }
+
     func run() throws {
         let file: String = configPath(path) ?? Installation.defaultConfigPath
-        let settings = try loadSettings(file: file, flags: node.flags)
+        let source: SettingsSource = SettingsSource(file: file, flags: node.flags, environment: .current)
+        let settings: NodeSettings = Self.withClusterValues(try loadSettings(source).settings, source)
         guard settings.database.unsupportedOptionWarnings.isEmpty else {
             for problem in settings.database.unsupportedOptionWarnings { printError("\(file): \(problem)") }
             throw ExitStatus.usageError

@@ -76,7 +76,7 @@ struct ClusterOptions: ParsableArguments {
         if let data = try? environment.read("DDBNODE_DATA") { return .dataDirectory(data.value) }
         let file = configPath(nil) ?? Installation.defaultConfigPath
         guard FileIO.exists(file) else { return defaultNode }
-        return .dataDirectory((try? NodeSettings.load(file: file, flags: CommandLineFlags()).get())?.dataDirectory ?? Installation.defaultDataPath)
+        return .dataDirectory(SettingsSource(file: file).loadValidParts().dataDirectory ?? Installation.defaultDataPath)
     }
 }
 

@@ -36,7 +36,8 @@ struct DDBNode: ParsableCommand {
               ddbnode verify 127.0.0.1:7001                 compare the data of all nodes
 
             CONFIGURATION:
-              Flags override the environment, which overrides the file. A file is read
+              Flags override the environment, which overrides the file, which overrides
+              the cluster's values (ddbnode config). A file is read
               only if --config or DDBNODE_CONFIG names one. Every key has a variable,
               such as DDBNODE_MYSQL_MASTER_LISTEN for mysql.masterListen.
               Docs/Configuration.md lists every key; see node.json.example for an example.
@@ -73,7 +74,8 @@ struct DDBNode: ParsableCommand {
             CommandGroup(
                 name: "Maintenance",
                 subcommands: [
-                    SwitchoverCommand.self, RestartCommand.self, RebuildCommand.self, RemoveCommand.self, PauseCommand.self, ResumeCommand.self,
+                    ConfigCommand.self, RotateCommand.self, SwitchoverCommand.self, VoteCommand.self, RestartCommand.self, RebuildCommand.self,
+                    RemoveCommand.self, PauseCommand.self, ResumeCommand.self,
                     AcknowledgeCommand.self,
                     PromoteCommand.self,
                 ]),
@@ -89,28 +91,24 @@ struct DDBNode: ParsableCommand {
 
     func run() throws {
         ServiceNotifier.claimSocket()
-        let file = configPath(config)
-        let flags = node.flags
         let environment = EnvironmentVariables.current
-        let configured = try loadSettings(file: file, flags: flags)
+        var source: SettingsSource = SettingsSource(file: configPath(config), flags: node.flags, environment: environment)
+        var own: LoadedSettings = try loadSettings(source)
         let (plan, firstStart): (StartPlan, FirstStart?)
         do throws(CommandFailure) {
-            plan = try StartPlan(configured)
-            firstStart = try FirstStart(plan.applied(to: configured), environment)
+            plan = try StartPlan(own.settings)
+            own.settings = plan.applied(to: own.settings)
+            firstStart = try FirstStart(own.settings, environment)
         } catch {
             printError("ddbnode: \(error.message)")
             throw ExitStatus.subcommandExit(error.code.rawValue)
         }
-        let again: @Sendable () -> Result<NodeSettings, ConfigProblems> = {
-            NodeSettings.load(file: file, flags: flags, environment: environment).map(plan.applied)
-        }
-        let canReload =
-            file != nil || environment.names.contains { $0.hasPrefix("DDBNODE_") && $0.hasSuffix("_FILE") || $0.hasPrefix("DDBNODE_TLS_") }
+        source.complete = plan.applied
         let runFirstStart: (@Sendable () -> String?)? = firstStart.map { work in { @Sendable in work.run() } }
         let wantsConsole = !noConsole && isatty(STDIN_FILENO) == 1 && isatty(STDOUT_FILENO) == 1
         if wantsConsole { LogWriter.standardError.shareTerminal { PromptLine.shared.printAbovePrompt($0) } }
         let interrupted: @Sendable () -> Bool = { PromptLine.shared.handleInterrupt() }
-        runNode(plan.applied(to: configured), reload: canReload ? again : nil, firstStart: runFirstStart, interrupted: interrupted) { place in
+        runNode(own, source: source, firstStart: runFirstStart, interrupted: interrupted) { place in
             if wantsConsole { openConsole(place) }
         }
     }
@@ -126,8 +124,8 @@ private func openConsole(_ place: NodeEndpoint) {
 func configPath(_ flag: String?) -> String? { flag ?? ProcessEnvironment.all["DDBNODE_CONFIG"].flatMap { $0.isEmpty ? nil : $0 } }
 
 /// Loads the settings. If they are invalid, prints all errors to standard error and throws.
-func loadSettings(file: String?, flags: CommandLineFlags) throws(ExitStatus) -> NodeSettings {
-    switch NodeSettings.load(file: file, flags: flags, environment: .current) {
+func loadSettings(_ source: SettingsSource) throws(ExitStatus) -> LoadedSettings {
+    switch source.load() {
     case .success(let settings):
         return settings
     case .failure(let problems):

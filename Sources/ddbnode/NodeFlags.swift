@@ -33,6 +33,12 @@ struct NodeFlags: ParsableArguments {
     @Option(help: ArgumentHelp("The node's ID in the cluster, 1 to 254.", valueName: "n"))
     var id: String?
 
+    @Option(help: ArgumentHelp("The node's site, such as a data center.", valueName: "name"))
+    var site: String?
+
+    @Flag(help: "Be a slave that never votes, and that commits never wait for.")
+    var noVote: Bool = false
+
     @Option(help: ArgumentHelp("trace, debug, info, notice, warning, error or critical (default: notice).", valueName: "level"))
     var logLevel: String?
 
@@ -49,6 +55,8 @@ struct NodeFlags: ParsableArguments {
         flags.httpListenAddress = httpListen
         flags.dataDirectory = data
         flags.nodeID = id
+        flags.site = site
+        flags.votes = noVote ? "false" : nil
         flags.logLevel = logLevel
         flags.logFormat = logFormat
         return flags

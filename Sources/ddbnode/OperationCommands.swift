@@ -19,16 +19,21 @@ struct OperationOptions: ParsableArguments {
     @OptionGroup var cluster: ClusterOptions
 
     private var endpoint: String? { nodes.first.flatMap { $0.contains(":") || $0.contains("/") ? $0 : nil } }
+    /// The last word of `ddbnode vote`.
+    var switchWord: String? { nodes.count > 1 ? nodes.last.flatMap { ["on", "off"].contains($0) ? $0 : nil } : nil }
     /// An ID, or a member's address or host name.
     var target: String? { nodes.dropFirst(endpoint == nil ? 0 : 1).first }
 
     func validate() throws {
-        guard nodes.count <= (endpoint == nil ? 1 : 2) else { throw ValidationError("Give one node to connect to, and at most one to act on.") }
+        guard nodes.count - (switchWord == nil ? 0 : 1) <= (endpoint == nil ? 1 : 2) else {
+            throw ValidationError("Give one node to connect to, and at most one to act on.")
+        }
         do { _ = try endpoint.map(parseEndpoint) } catch { throw ValidationError("<node> \(error)") }
     }
 
     /// - Parameter request: receives the ID of the named node, and that of the node that the command is connected to.
-    func run(target named: String? = nil, _ request: (_ target: Int?, _ connected: Int) -> OperationPlan.Request) throws {
+    func run(target named: String? = nil, takesSwitch: Bool = false, _ request: (_ target: Int?, _ connected: Int) -> OperationPlan.Request) throws {
+        if let switchWord, !takesSwitch { throw ValidationError("Unexpected argument '\(switchWord)'") }
         try cluster.run(at: try endpoint.map(parseEndpoint)) { client, terminal in
             let runner = OperationRunner(client, terminal, timeoutSeconds: timeout ?? 300)
             try runner.run(isConfirmed: yes, isDryRun: dryRun) { (overview) throws(CommandFailure) in
@@ -48,13 +53,17 @@ struct OperationOptions: ParsableArguments {
 struct SwitchoverCommand: ParsableCommand {
     static let configuration: CommandConfiguration = CommandConfiguration(
         commandName: "switchover", abstract: "Make another node the master, without losing a write.",
-        usage: "ddbnode switchover [<node>] [--to <id>] [<options>]")
+        usage: "ddbnode switchover [<node>] [--to <id> | --site <name>] [<options>]",
+        discussion: "With --site, the preferred site follows, and a site without a voter gets the votes first.")
 
     @Option(help: ArgumentHelp("The new master's ID or host name (default: the most advanced slave).", valueName: "id")) var to: String?
+    @Option(help: ArgumentHelp("Move the master to this site.", valueName: "name")) var site: String?
     @OptionGroup var operation: OperationOptions
 
-    func validate() throws { if to != nil, operation.target != nil { throw ValidationError("Name the new master only once.") } }
-    func run() throws { try operation.run(target: to) { target, _ in .switchover(to: target) } }
+    func validate() throws {
+        if [to, site, operation.target].count(where: { $0 != nil }) > 1 { throw ValidationError("Name the new master only once.") }
+    }
+    func run() throws { try operation.run(target: to) { target, _ in site.map { .switchoverToSite($0) } ?? .switchover(to: target) } }
 }
 
 struct PromoteCommand: ParsableCommand {
@@ -63,9 +72,24 @@ struct PromoteCommand: ParsableCommand {
         discussion: "Without an ID, the command promotes the node that it connects to. It refuses if acknowledged writes could be lost.")
 
     @Flag(help: "Promote the node even if acknowledged writes may be lost.") var force: Bool = false
+    @Flag(help: "With --force: declare the unreachable nodes lost, so that they give way whenever they return.") var siteLost: Bool = false
     @OptionGroup var operation: OperationOptions
 
-    func run() throws { try operation.run { .promote($0 ?? $1, force: force) } }
+    func validate() throws { if siteLost, !force { throw ValidationError("--site-lost goes with --force.") } }
+
+    func run() throws { try operation.run { .promote($0 ?? $1, force: force, isSiteLost: siteLost) } }
+}
+
+struct VoteCommand: ParsableCommand {
+    static let configuration: CommandConfiguration = CommandConfiguration(
+        commandName: "vote", abstract: "Give a slave a vote, or take it away.", usage: "ddbnode vote [<node>] <id> on|off [<options>]",
+        discussion: "Commits never wait for a slave without a vote, and it is never elected.")
+
+    @OptionGroup var operation: OperationOptions
+
+    func validate() throws { if operation.target == nil || operation.switchWord == nil { throw ValidationError("Give a node's ID, and on or off.") } }
+
+    func run() throws { try operation.run(takesSwitch: true) { .setVote($0 ?? $1, operation.switchWord == "on") } }
 }
 
 struct PauseCommand: ParsableCommand {

@@ -33,6 +33,8 @@ struct InstallationOptions: ParsableArguments {
         help: ArgumentHelp("Size the database for this much memory, such as 8G (default: the machine's).", valueName: "size"), transform: parseSize)
     var memory: Int?
 
+    @Option(help: ArgumentHelp("This machine's site, such as a data center (default: default).", valueName: "name")) var site: String?
+
     @Flag(help: "Write the files, but don't start the service.") var noStart: Bool = false
     @Flag(
         help:
@@ -46,6 +48,7 @@ struct InstallationOptions: ParsableArguments {
         installation.mysqlMasterListen = mysqlMasterListen
         installation.httpListen = httpListen
         installation.memoryBytes = memory
+        installation.site = site
         installation.startsService = !noStart
         installation.replacesFiles = force
         installation.serverProgram = (try? EnvironmentVariables.current.read("DDBNODE_DATABASE_PROGRAM")).map {
@@ -140,18 +143,20 @@ struct JoinCommand: ParsableCommand {
     @Argument(help: "The join token, or - to read it from standard input.") var token: String
     @OptionGroup var options: InstallationOptions
     @Flag(help: "Join as a witness, which votes but stores no data.") var witness: Bool = false
+    @Flag(help: "Join as a slave that never votes, and that commits never wait for.") var noVote: Bool = false
     @Flag(help: "Set up a gateway, which serves this machine's application on 127.0.0.1:3306 (--mysql-listen).") var gateway: Bool = false
     @Option(help: ArgumentHelp("A gateway's Unix socket, or off (default for root: \(GatewayJoiner.defaultSocketPath)).", valueName: "path"))
     var mysqlSocket: String?
 
     func validate() throws {
+        if noVote, witness || gateway { throw ValidationError("--no-vote does not go with --witness or --gateway.") }
         guard gateway else {
             if mysqlSocket != nil { throw ValidationError("--mysql-socket goes with --gateway.") }
             if options.listen == nil { throw ValidationError("Missing expected argument '--listen <host:port>', or --gateway for a gateway") }
             return
         }
-        guard !witness, options.listen == nil, options.mysqlMasterListen == nil, options.memory == nil else {
-            throw ValidationError("--witness, --listen, --mysql-master-listen and --memory do not go with --gateway.")
+        guard !witness, options.listen == nil, options.mysqlMasterListen == nil, options.memory == nil, options.site == nil else {
+            throw ValidationError("--witness, --listen, --mysql-master-listen, --memory and --site do not go with --gateway.")
         }
     }
 
@@ -159,6 +164,7 @@ struct JoinCommand: ParsableCommand {
         try options.output.run { terminal in
             var installation = options.installation
             installation.isWitness = witness
+            installation.votes = !noVote
             let token: JoinToken = try Self.parse(token)
             if gateway {
                 try GatewayJoiner(installation, token: token, socket: mysqlSocket).run(terminal)

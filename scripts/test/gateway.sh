@@ -12,12 +12,13 @@ usage: scripts/test/gateway.sh [part ...]
   keepalived     the manual's example moves a virtual IP away from a machine that is off, or whose node is down
   percona        the manual's commands for pt-online-schema-change, through a gateway and with TLS
   firewall       join and doctor find a node port that is closed in one direction
+  distance       a slave without a vote, 40 ms away, delays no commit and causes no election for \$MINUTES (default: 1)
 
 Without a part, it runs all. They need root, and the exit code is 77 without it. \$DDBNODE names a binary to test instead of building one.
 TEXT
 }
 
-all=(applications keepalived percona firewall)
+all=(applications keepalived percona firewall distance)
 for part in "$@"; do
     case $part in -h | --help) usage; exit 0 ;; esac
     [[ " ${all[*]} " == *" $part "* ]] || { printf 'gateway.sh: there is no part %s\n\n' "$part" >&2; usage >&2; exit 2; }

@@ -61,12 +61,15 @@ struct BackupAccess: Sendable {
     let settings: NodeSettings
     let dataDirectory: String
     private let target: DatabaseTarget?
+    /// The keys that a restored cluster inherits besides the shared ones.
+    private let clusterKeys: [String]
     private let trouble: StoreTrouble
 
     @LoopActor init(_ context: NodeContext, _ trouble: StoreTrouble) {
         settings = context.settings
         dataDirectory = context.directory.path
         target = context.database.administratorTarget
+        clusterKeys = Array(context.clusterConfiguration.values.keys)
         self.trouble = trouble
     }
 
@@ -126,7 +129,9 @@ struct BackupAccess: Sendable {
     }
 
     func environment() throws(OperationFailure) -> ServerEnvironment {
-        try ServerEnvironment(of: try connect(), settings)
+        var environment: ServerEnvironment = try ServerEnvironment(of: try connect(), settings)
+        environment.nodeSettings = settings.sharedSettingsJSON(and: clusterKeys)
+        return environment
     }
 
     private func open(for identity: ArchiveIdentity, founder: Repository.Founder?) throws(OperationFailure)
@@ -143,7 +148,7 @@ struct BackupAccess: Sendable {
         }
         guard repository.clusterID == identity.clusterID else {
             throw OperationFailure(
-                "\(location) is another cluster's repository; set backup.repository to an empty directory or prefix")
+                "\(location) is another cluster's repository; choose an empty directory or prefix")
         }
         return repository
     }

@@ -47,10 +47,14 @@ package import Telemetry
     /// The running base backup, and the job of the operator who has asked for it.
     private var base: (backup: BaseBackup, job: BackupJobs.Job?)?
     private var pin: RetentionPin?
+    /// The service belongs to one repository. When the settings name another, the node retires it and makes a new one.
+    private let initialSettings: BackupSettings
+    private var isRetired: Bool = false
 
     package init(_ context: NodeContext, delegate: any BackupDelegate) {
         self.context = context
         self.delegate = delegate
+        initialSettings = context.settings.backup
         guard isConfigured else { return }
         _ = ServerEnvironment.systemTimeZone
         jobs.removeScratchFiles(access)
@@ -79,6 +83,15 @@ package import Telemetry
         perform(machine.ticked(conditions, wasPromotedByForce: FileIO.exists(newHistoryMarker)))
         base?.backup.tick()
         if let base { base.job?.report(base.backup.progress) }
+    }
+
+    /// Stops all work if the node's settings no longer name this service's repository. Returns true if it has.
+    package func retireIfOutdated() -> Bool {
+        guard !settings.hasSameAccess(as: initialSettings) else { return false }
+        perform([.stopArchiver])
+        pin.take()?.release()
+        isRetired = true
+        return true
     }
 
     /// The marker lasts until the archive has started a new history.
@@ -120,7 +133,7 @@ package import Telemetry
     private func perform(
         _ actions: [BackupMachine.Action], opened: (History, Review)? = nil, job: BackupJobs.Job? = nil
     ) {
-        for action in actions {
+        for action in actions where !isRetired {
             switch action {
             case .send(let request): send(request)
             case .startArchiver: if let (history, review) = opened { startArchiver(history, review) }
@@ -304,8 +317,7 @@ package import Telemetry
 
     package func perform(_ action: BackupAction, _ message: String) throws(ReplyError) -> AdminTable {
         guard isConfigured else {
-            throw ReplyError(
-                .badRequest, "this node has no backups; set backup.repository on all nodes, and restart them")
+            throw ReplyError(.badRequest, "this node has no backups; turn them on with ddbnode backup enable")
         }
         switch BackupRequest(action, message: message, parseTime: { Moment($0) }) {
         case .status(let id): return jobs.status(of: id).table
@@ -329,6 +341,14 @@ package import Telemetry
             }
             start(job, onceArchived: ArchiveEnd(position: .start, time: Moment(seconds: .min))) { [self] _ in
                 requestBase(for: job)
+            }
+            return job.receipt
+        case .prove:
+            let job: BackupJobs.Job = try addMastersJob(despiteError: true)
+            machine.retryRequested()
+            start(job, onceArchived: ArchiveEnd(position: .start, time: Moment(seconds: .min))) { [self] history in
+                machine.drillRequested()
+                awaitDrill(of: history.id, for: job)
             }
             return job.receipt
         case .search(let query):
@@ -384,6 +404,20 @@ package import Telemetry
         guard let base else { return perform(machine.baseRequested(), job: job) }
         job.report("waiting for a running base backup: \(base.backup.progress)")
         context.loop.after(milliseconds: 100) { [self] in requestBase(for: job) }
+    }
+
+    private func awaitDrill(of history: String, for job: BackupJobs.Job) {
+        let schedule: BackupSchedule = machine.schedule
+        guard machine.history == history, !isRetired else {
+            return job.finish(.failed(machine.error ?? BackupJobs.lostReason))
+        }
+        if let reason = schedule.baseError { return job.finish(.failed("the base backup has failed: \(reason)")) }
+        guard schedule.isDrillRequested else {
+            if let reason = schedule.drillError { return job.finish(.failed("the drill has failed: \(reason)")) }
+            return job.finish(schedule.lastDrill == nil ? .failed(BackupJobs.lostReason) : .done(encodedRecords: []))
+        }
+        job.report(base.map { "taking a base backup: \($0.backup.progress)" } ?? "restoring into a scratch server")
+        context.loop.after(milliseconds: 100) { [self] in awaitDrill(of: history, for: job) }
     }
 
     // MARK: Reports

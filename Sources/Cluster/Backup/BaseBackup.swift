@@ -17,7 +17,7 @@ import Snapshots
     private var fetch: SnapshotFetch?
     private var done: (@LoopActor (Result<Position, OperationFailure>) -> Void)?
 
-    /// Slaves are asked first, the most advanced one before the others.
+    /// Slaves are asked first, those of the own site and the most advanced ones before the others.
     init(
         _ context: NodeContext, _ history: History, _ environment: ServerEnvironment, nodes: [NodeStatus],
         done: @escaping @LoopActor (Result<Position, OperationFailure>) -> Void
@@ -27,7 +27,8 @@ import Snapshots
         self.environment = environment
         self.done = done
         let slaves = nodes.filter { $0.role == .slave && $0.state.isReplicating }.sorted {
-            $0.appliedPosition > $1.appliedPosition
+            (context.isInOwnSite($0.id) ? 1 : 0, $0.appliedPosition)
+                > (context.isInOwnSite($1.id) ? 1 : 0, $1.appliedPosition)
         }
         donors = slaves + nodes.filter { $0.id == context.id }
         context.loop.after(milliseconds: 0) { [self] in askNextDonor(after: "no node can provide a snapshot") }

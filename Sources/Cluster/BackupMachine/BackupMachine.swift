@@ -217,6 +217,9 @@ package struct BackupMachine: Sendable {
         return [.takeBase]
     }
 
+    /// `schedule.isDrillRequested` stays true until a drill has ended.
+    package mutating func drillRequested() { schedule.drillRequested() }
+
     package mutating func baseEnded(error: String?, _ conditions: BackupConditions) {
         guard case .archiving(let history, isTakingBase: true) = state else { return }
         state = .archiving(history: history, isTakingBase: false)

@@ -24,8 +24,10 @@ package struct BackupSchedule: Sendable {
     var isOutdated: Bool = false
     /// A new base backup may mend what a drill or the retention has found.
     var isRepairDue: Bool = false
-    private(set) var baseError: String?
-    private(set) var drillError: String?
+    /// Whether an operator waits for a drill.
+    package private(set) var isDrillRequested: Bool = false
+    package private(set) var baseError: String?
+    package private(set) var drillError: String?
     private var baseBackoff: Backoff = Backoff(initialMs: 2000, maxMs: retrySecondsMax * 1000)
     private var baseRetryAt: Int = 0
     private var drillRetryAt: Int = 0
@@ -45,13 +47,20 @@ package struct BackupSchedule: Sendable {
     }
 
     func isDrillDue(_ intervals: BackupIntervals, at now: Moment) -> Bool {
-        drillDeadline(intervals).map { now.seconds >= max($0.due, drillRetryAt) } ?? false
+        guard !isDrillRequested else { return firstBase != nil && !isRepairDue }
+        return drillDeadline(intervals).map { now.seconds >= max($0.due, drillRetryAt) } ?? false
     }
 
     package func isDrillOverdue(_ intervals: BackupIntervals, at now: Moment) -> Bool {
         guard drillError == nil else { return true }
         return drillDeadline(intervals).map { now.seconds > $0.due + max(Self.retrySecondsMax, $0.interval / 2) }
             ?? false
+    }
+
+    /// A failed base backup is repeated at once, before the drill.
+    mutating func drillRequested() {
+        isDrillRequested = true
+        if baseError.take() != nil { (isRepairDue, baseRetryAt) = (true, 0) }
     }
 
     mutating func baseEnded(error: String?, at now: Moment) {
@@ -69,6 +78,7 @@ package struct BackupSchedule: Sendable {
     mutating func drillEnded(error: String?, at now: Moment) {
         if error != nil, drillError == nil { isRepairDue = true }
         drillError = error
+        isDrillRequested = false
         drillRetryAt = error == nil ? 0 : now.seconds + Self.retrySecondsMax
         if error == nil { lastDrill = now }
     }

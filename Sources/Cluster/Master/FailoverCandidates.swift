@@ -18,6 +18,12 @@ package struct FailoverCandidates {
         return mostUpToDate(of: able)
     }
 
+    /// The voters that report no problem and may take over without an operator, the most up-to-date one first.
+    package var healthy: [(id: NodeID, isInPreferredSite: Bool)] {
+        voters.filter { $0.state.isReplicating && $0.reportedProblem == nil && !$0.hasManualFailover }
+            .sorted { $1.isBehind($0) }.map { ($0.member.id, $0.isInPreferredSite) }
+    }
+
     /// During a takeover: the best candidate, if it has applied the whole log.
     var bestIfCaughtUp: Member? {
         guard let takeoverEnd, let best else { return nil }

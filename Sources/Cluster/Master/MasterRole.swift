@@ -122,6 +122,7 @@ import SystemIO
     private func membersChanged() {
         inSyncTracker.membersChanged()
         configureGate()
+        for member in membershipDriver.otherMembers where member.kind == .learner { shipping.pacer.remove(member.id) }
         for slave in slaves { slave.sendUpdate(members: context.membership.text) }
     }
 
@@ -310,7 +311,9 @@ import SystemIO
         var profile = NodeProfile(layout: context.clusterWideServerSettings, problem: delegate.clusterProblem, clusterVersion: clusterVersion)
         profile.rebuildTurn = rebuildTurns.assign(slaves.rebuildRequests, nowMs: EventLoop.nowMs())
         profile.verification = delegate.verificationText
+        profile.configurationFingerprint = context.configurationFingerprint
         for slave in slaves { slave.sendUpdate(profile) }
+        for slave in slaves where slave.wantsVote == false { if let id = slave.member?.id { membershipDriver.demoteVoter(id) } }
         sendHeartbeats()
         checkAbsentMembers()
         delegate.snapshots.tick()
@@ -371,6 +374,7 @@ import SystemIO
         if commitGate.isQuorumLost { checkQuorumReachable() }
         commitGate.recordAck(by: id, to: slave.lastAck.received)
         guard membershipDriver.configuration.member(id)?.kind == .learner else { return shipping.pacer.recordAck(by: id, to: slave.lastAck.received) }
+        guard slave.wantsVote == true else { return }
         membershipDriver.promoteLearner(id, keepsUp: slave.lastAck.received >= lastHeartbeatPosition)
     }
 

@@ -160,6 +160,19 @@ package import SystemIO
         }
     }
 
+    /// Makes a voter a learner. After a refusal, the caller tries again with the next heartbeat.
+    func demoteVoter(_ id: NodeID) {
+        guard let member = configuration.member(id), member.kind == .voter else { return }
+        do throws(Problem) {
+            try applyChange { changes, facts throws(MembershipRefusal) in ((), try changes.demote(id, facts)) }
+            context.log.logAndAudit("a node has given up its vote", ["node": "\(id)", "address": "\(member.address)"])
+        } catch {
+            let why: String = error.explanation
+            if why != lastPromotionRefusal { context.log.info("a node can't give up its vote yet", ["node": "\(id)", "why": why]) }
+            lastPromotionRefusal = why
+        }
+    }
+
     /// Performs the actions and adopts the state `next`. If the list cannot be stored, the state is unchanged.
     private func perform(_ actions: [MemberChanges.Action], _ next: MemberChanges) throws(Problem) {
         if next.othersMayElect { try storeOrResign { () throws(SystemError) in try context.directory.store(othersMayElect: true) } }

@@ -42,6 +42,7 @@ package import Replication
         let context = master.context
         var profile = NodeProfile(layout: context.clusterWideServerSettings)
         profile.rebuildTurn = .nobody
+        profile.configurationFingerprint = context.configurationFingerprint
         machine = SenderMachine(
             context.linkIdentity(over: channel), master: context.id, epoch: master.delegate.elections.epoch, nonce: try Digests.randomBytes(32),
             timeoutMs: context.settings.replication.peerTimeoutMs, nowMs: EventLoop.nowMs(),
@@ -186,6 +187,11 @@ package import Replication
     var slaveProtocolVersion: ProtocolVersion { machine.slaveVersion }
 
     var profile: NodeProfile? { machine.slaveProfile }
+    /// Whether the slave should vote. The cluster's configuration can change that, so it is nil while their copies differ.
+    var wantsVote: Bool? {
+        guard let profile, let fingerprint = profile.configurationFingerprint else { return true }
+        return fingerprint == master.context.configurationFingerprint ? profile.wantsVote : nil
+    }
 
     /// The health problem that the slave reported about itself, or nil if it has none.
     var reportedProblem: String? { machine.slaveProfile?.healthProblem }
@@ -248,7 +254,7 @@ package import Replication
         return SlaveSummary(
             member: member, isWitness: isWitness, hasMatchingLog: hasMatchingLog, state: lastAck.state, received: lastAck.received,
             applied: lastAck.applied, hasManualFailover: profile?.hasManualFailover == true, applyFailureReason: applyFailureReason,
-            reportedProblem: reportedProblem)
+            reportedProblem: reportedProblem, isInPreferredSite: profile?.isInPreferredSite == true)
     }
 
     package func lastSeenMs(nowMs: Int) -> Int { machine.msSinceLastFrame(nowMs: nowMs) }

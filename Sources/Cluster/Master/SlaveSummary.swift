@@ -14,6 +14,7 @@ struct SlaveSummary {
     var hasManualFailover: Bool = false
     var applyFailureReason: String?
     var reportedProblem: String?
+    var isInPreferredSite: Bool = false
 
     /// The longer log counts first, and then the part of it that is applied.
     func isBehind(_ other: SlaveSummary) -> Bool { (received, applied) < (other.received, other.applied) }

@@ -5,6 +5,7 @@ package import NodeCore
 import NodeLogging
 package import PeerProtocol
 import Replication
+import TLS
 
 /// Sends requests to another node. It connects on demand, and reuses the connection until it fails.
 ///
@@ -25,6 +26,8 @@ import Replication
     private let onAuthenticated: @LoopActor () -> Void
     private var channel: PeerChannel?
     private var isAuthenticated = false
+    /// The secrets with which this connection has been attempted.
+    private var triedSecrets: [[UInt8]?] = []
     private var queuedRequests: [PendingRequest] = []
     private var requestInFlight: PendingRequest?
     private var timeoutTimer: TimerID?
@@ -54,6 +57,7 @@ import Replication
 
     private func dial(_ milliseconds: Int) {
         guard let target = NodeAddress(address) else { return disconnectAndFailRequests() }
+        triedSecrets.append(context.encryption.secret(to: address))
         do throws(Digests.RandomSourceError) {
             channel = try PeerChannel(context, id, at: target, connectMs: milliseconds) { [weak self] in self?.handleChannelEvent($0) }
         } catch {
@@ -82,6 +86,10 @@ import Replication
         case .snapshot: break  // Snapshots use a dedicated connection.
         case .ended(let why):
             context.log.debug("a peer request failed", ["node": "\(id)", "why": why.explanation])
+            // A peer that refuses one secret may accept the next. No request was sent yet, and a vote cannot wait for another round.
+            if !isAuthenticated, let due = queuedRequests.map(\.dueMs).max(), !triedSecrets.contains(context.encryption.secret(to: address)) {
+                return dial(max(1, due - EventLoop.nowMs()))
+            }
             disconnectAndFailRequests()
         }
     }
@@ -108,6 +116,7 @@ import Replication
         channel?.close()
         channel = nil
         isAuthenticated = false
+        triedSecrets = []
         let all = [requestInFlight].compactMap { $0 } + queuedRequests
         requestInFlight = nil
         queuedRequests = []

@@ -13,7 +13,7 @@ package struct ProtocolVersion: Comparable, Hashable, Sendable {
     package static let initial: ProtocolVersion = ProtocolVersion(1)
     /// Release 0.2.0 adds the `profile` frame.
     package static let withProfiles: ProtocolVersion = ProtocolVersion(2)
-    /// Release 0.3.0 reads format 2 of the backup repository. Its frames are those of version 2.
+    /// Release 0.3.0 reads format 2 of the backup repository, and knows slaves without a vote. Its frames are those of version 2.
     package static let withRepositoryFormat2: ProtocolVersion = ProtocolVersion(3)
 
     /// The range that this release speaks.
@@ -62,6 +62,12 @@ package struct NodeProfile: Equatable, Sendable {
     package var verification: String?
     /// The number of snapshots that a slave has taken since it started.
     package var snapshotCount: Int?
+    /// The fingerprint of the sender's copy of the cluster's configuration. Release 0.2.0 has none.
+    package var configurationFingerprint: String?
+    /// Whether a slave asks to be a voter.
+    package var wantsVote: Bool = true
+    /// Whether a slave's own settings say that the master should be in its site.
+    package var isInPreferredSite: Bool = false
 
     package init(layout: [String: String] = [:], problem: String? = nil, clusterVersion: ProtocolVersion? = nil) {
         self.sharedSettings = layout
@@ -82,6 +88,9 @@ package struct NodeProfile: Equatable, Sendable {
             case "rebuild.turn": rebuildTurn = NodeID(value).map { .node($0) } ?? .nobody
             case "verification": verification = value
             case "snapshots": snapshotCount = Int(value)
+            case "configuration": configurationFingerprint = value
+            case "votes": wantsVote = value != "no"
+            case "site": isInPreferredSite = value == "preferred"
             default: if name.hasPrefix(Self.sharedSettingPrefix) { sharedSettings[String(name.dropFirst(Self.sharedSettingPrefix.count))] = value }
             }
         }
@@ -93,6 +102,7 @@ package struct NodeProfile: Equatable, Sendable {
             ["protocol", "\(version.number)"], ["protocol.cluster", clusterVersion.map { "\($0.number)" }], ["problem", healthProblem],
             ["readers", hasNoReaders ? "none" : nil], ["rebuild", rebuildRequest?.rawValue], ["rebuild.turn", turn], ["verification", verification],
             ["snapshots", snapshotCount.map { "\($0)" }], ["failover", hasManualFailover ? "manual" : nil],
+            ["configuration", configurationFingerprint], ["votes", wantsVote ? nil : "no"], ["site", isInPreferredSite ? "preferred" : nil],
         ]
         return fixed.filter { $0[1] != nil } + sharedSettings.sorted { $0.key < $1.key }.map { [Self.sharedSettingPrefix + $0.key, $0.value] }
     }

@@ -55,6 +55,9 @@ extension SlaveDelegate {
         profile.verification = differencesText
         profile.hasManualFailover = context.settings.failover.mode == .manual
         profile.snapshotCount = context.counters.snapshotReceiveTimes.count
+        profile.configurationFingerprint = context.configurationFingerprint
+        profile.wantsVote = context.settings.failover.votes
+        profile.isInPreferredSite = context.settings.site == context.settings.failover.preferredSite
         return profile
     }
 

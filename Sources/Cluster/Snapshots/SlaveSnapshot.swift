@@ -211,6 +211,8 @@ import SystemIO
 
     private func fetchIfItsTurn() {
         guard case .queued(let why) = state, isRequested || isFirstCopy || slave.hasRebuildTurn else { return }
+        // A new node learns the sites of its donors from the cluster's configuration.
+        guard !isFirstCopy || context.hasComparedConfiguration || context.settings.site == NodeSettings.defaultSite else { return }
         if let why { auditTrail.recordStart(why) }
         chooseDonorsAndFetch()
     }
@@ -222,7 +224,8 @@ import SystemIO
         let (promise, isUnknown) = rebuild != nil || isForced ? (.start, false) : slave.acknowledgedPosition.snapshotPositionMin
         remainingDonors =
             SnapshotDonors.byPreference(
-                nodes, own: context.id, floor: max(lowestUsablePosition, promise), sparesMaster: prefersSlaveDonors && !isUnknown)[...]
+                nodes, own: context.id, floor: max(lowestUsablePosition, promise), sparesMaster: prefersSlaveDonors && !isUnknown,
+                isNear: context.isInOwnSite)[...]
         failureReason = nil
         fetchFromNextDonor()
     }

@@ -19,6 +19,8 @@ package enum AdminCommand: Equatable, Sendable {
     case rebuild
     /// Makes this node master. With `force`, it does so even if acknowledged writes may be lost.
     case promote(force: Bool)
+    /// Makes this node master by force, and declares the unreachable nodes lost, so that it never gives way to them.
+    case promoteAfterSiteLoss
     /// Makes another node master. Without an ID, the most up-to-date slave is chosen.
     case switchover(NodeID?)
     /// Pauses automatic failover on all nodes.
@@ -51,6 +53,9 @@ package enum AdminCommand: Equatable, Sendable {
     case importing(ImportAction, message: String)
     /// Starts a backup job on the master, or reports on the last one. The message is an encoded `BackupRequest`.
     case backup(BackupAction, message: String)
+    /// Reads or changes this node's copy of the cluster's configuration. The message is an encoded `ConfigRequest`.
+    case config(ConfigAction, message: String)
+    case rotate(RotationAction, message: String)
     /// Runs a command on another member.
     indirect case relayed(to: NodeID, AdminCommand)
 
@@ -64,7 +69,10 @@ package enum AdminCommand: Equatable, Sendable {
         case .listTokens: ".token list"
         case .backup(let action, let message): ".backup \(action.rawValue) \(message)"
         case .importing(let action, let message): ".import \(action.rawValue) \(message)"
-        case .remove, .rebuild, .promote, .switchover, .pause, .resume, .acknowledge, .reload, .restart, .shutdown, .revokeToken, .revokeGatewayKey:
+        case .config(let action, let message): ".config \(action.rawValue) \(message)"
+        case .rotate(let action, let message): ".rotate \(action.rawValue) \(message)"
+        case .remove, .rebuild, .promote, .promoteAfterSiteLoss, .switchover, .pause, .resume, .acknowledge, .reload, .restart, .shutdown,
+            .revokeToken, .revokeGatewayKey:
             auditText.map { "." + $0 }
         case .nodes, .events, .digests, .sessions, .verify, .overview, .history, .createToken, .createGatewayToken, .redeemToken, .relayed: nil
         }
@@ -86,6 +94,9 @@ package enum AdminCommand: Equatable, Sendable {
         case .remove(let id): "remove \(id)"
         case .rebuild: "rebuild"
         case .promote(let force): force ? "promote force" : "promote"
+        case .promoteAfterSiteLoss: "promote site-lost"
+        case .config(let action, let message): ConfigRequest(action, message: message)?.auditText
+        case .rotate(let action, _): "rotate \(action.rawValue)"
         case .switchover(let id): id.map { "switchover \($0)" } ?? "switchover"
         case .pause: "pause"
         case .resume: "resume"
@@ -96,11 +107,16 @@ package enum AdminCommand: Equatable, Sendable {
         }
     }
 
+    /// Whether the answer can take longer than a few seconds.
+    package var mayTakeLong: Bool { if case .config(let action, _) = self { action != .get } else { auditText != nil || self == .inspect } }
+
     /// Whether the command needs a node that stores data. A witness or a removed node refuses such a command.
     package var requiresDatabase: Bool {
         switch self {
-        case .verify, .promote, .rebuild, .pause, .resume, .digests, .sessions, .settings, .importing, .backup, .revokeGatewayKey: true
-        case .status, .nodes, .events, .remove, .switchover, .acknowledge, .reload, .restart, .shutdown: false
+        case .verify, .promote, .promoteAfterSiteLoss, .rebuild, .pause, .resume, .digests, .sessions, .settings, .importing, .backup,
+            .revokeGatewayKey:
+            true
+        case .status, .nodes, .events, .remove, .switchover, .acknowledge, .reload, .restart, .shutdown, .config, .rotate: false
         case .overview, .history, .inspect, .reach, .createToken, .createGatewayToken, .listTokens, .revokeToken, .redeemToken, .relayed: false
         }
     }

@@ -14,6 +14,8 @@ package struct Inspection: Equatable, Sendable {
         case keylessTableCount = "tables.keyless"
         case nonTransactionalTableCount = "tables.non_transactional"
         case divergingTableCount = "tables.diverging"
+        /// The version of the node's copy of the cluster's configuration. Release 0.2.0 has none, and reports no features.
+        case configurationVersion = "configuration.version"
     }
 
     /// The groups of facts whose names vary. The name follows the group and a dot.
@@ -28,6 +30,12 @@ package struct Inspection: Equatable, Sendable {
         case diverging
         /// The IDs of the members to which this node cannot connect, each with the reason.
         case unreachable
+        /// What this node has that a master may need, such as a port, a certificate or a plugin. The value is its kind.
+        case feature
+        /// The work that this node cannot do now, each with the reason.
+        case obstacle
+        /// The fingerprints of keys.
+        case fingerprint
         /// The reason why a part of the inspection failed.
         case error
     }

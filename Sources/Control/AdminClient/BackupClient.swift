@@ -41,6 +41,9 @@ package struct BackupClient {
         }
     }
 
+    /// Waits for a base backup, if the repository has none, and for a drill.
+    func prove() throws(CommandFailure) { _ = try run(.prove, for: CreatedBase.self) }
+
     package func restore(_ request: TableRestoreRequest) throws(CommandFailure) {
         for result in try run(.restoreTable(request), for: RestoredTable.self) {
             let origin: String = "\(request.table) had at \(result.position) (\(result.time))"

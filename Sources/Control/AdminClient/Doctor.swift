@@ -37,7 +37,8 @@ package struct Doctor {
             offsets[node.id] = inspections[node.id]?[.unixTimeMs].map { $0 - Int(WallClock.unixTimeMs()) }
         }
         let findings = Diagnosis(
-            cluster, inspections: inspections, clockOffsetsMs: offsets, sharedKeys: NodeSettings.sharedKeys
+            cluster, inspections: inspections, clockOffsetsMs: offsets,
+            sharedKeys: NodeSettings.sharedKeys.filter { !ClusterKeys.isFile($0) }
         ).findings
         let findingsJSON = JSONValueTree.list(findings.map(\.json))
         if let reportPath { try write(bundle(cluster, inspections, findings: findingsJSON), to: reportPath) }
@@ -49,8 +50,12 @@ package struct Doctor {
                 ["The support bundle is in \($0). It names hosts, tables and accounts, and has no secrets or rows."]
             } ?? []
         terminal.result(
-            findings.flatMap { [$0.message, "  Fix: " + $0.fix, ""] } + [total] + written,
-            json: .object([("findings", findingsJSON), ("report", .text(reportPath))]))
+            findings.flatMap { [$0.message, "  Fix: " + $0.fix, ""] } + cluster.siteLosses.map(\.sentence) + [total]
+                + written,
+            json: .object([
+                ("findings", findingsJSON), ("report", .text(reportPath)),
+                ("sites", .list(cluster.siteLosses.map(\.json))),
+            ]))
         return findings.isEmpty ? 0 : 1
     }
 

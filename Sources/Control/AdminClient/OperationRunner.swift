@@ -2,6 +2,7 @@ import AdminAPI
 import ClusterModel
 import Console
 package import Maintenance
+import NodeConfig
 package import Telemetry
 
 /// Shows an `OperationPlan`, asks for confirmation, and runs each step until the cluster has recovered from it.
@@ -106,10 +107,12 @@ package struct OperationRunner {
                 return now?.member(from)?.isMaster == true
                     ? "node \(from) is stepping down" : client.obstacle(of: from, in: now)
             }
-        case .promote(let id, let force):
-            if try client.run(.promote(force: force), on: id)["lost"] != nil {
+        case .promote(let id, let force, let isSiteLost):
+            if try client.run(isSiteLost ? .promoteAfterSiteLoss : .promote(force: force), on: id)["lost"] != nil {
                 terminal.warn("acknowledged writes may have been lost")
             }
+        case .setVote(let id, let votes): try setVote(of: id, to: votes)
+        case .preferSite(let site): try ConfigWriter(client).apply([ClusterKeys.preferredSite: site], terminal)
         case .remove(let id): try client.run(.remove(nodeID(id)), on: cluster.master?.id ?? cluster.reportedBy)
         case .rebuild(let id): try rebuild(id, cluster)
         case .restart(let id):
@@ -117,6 +120,7 @@ package struct OperationRunner {
                 throw CommandFailure("node \(id) has become master meanwhile; run the command again")
             }
             try restart(id, cluster)
+            try withdrawFailedValues(of: id)
         case .pause: try client.run(.pause, on: cluster.master?.id ?? cluster.reportedBy)
         case .acknowledge:
             let unanswered: String = try client.run(.acknowledge, on: cluster.reportedBy)["unanswered"] ?? "-"
@@ -140,6 +144,48 @@ package struct OperationRunner {
             let now = try? client.overview()
             let isOldProcess = now?.member(id)?.startedAtUnixMs == before.member(id)?.startedAtUnixMs
             return isOldProcess ? "node \(id) is stopping" : client.obstacle(of: id, in: now)
+        }
+    }
+
+    /// A value that no node has started with is withdrawn, so that no further node tries it.
+    private func withdrawFailedValues(of id: Int) throws(CommandFailure) {
+        guard try client.overview().member(id)?.hasClusterConfiguration == true,
+            case let failed = try client.configReport(.get, on: id).settings.filter({ $0.state == .failed }),
+            let reason = failed.first?.reason
+        else { return }
+        let values: String = failed.map { "\($0.key)=\($0.clusterValue ?? "(unset)")" }.joined(separator: ", ")
+        let outcome: String =
+            "node \(id) did not start with \(values), and runs with its former configuration: \(reason)"
+        let writer: ConfigWriter = try ConfigWriter(client)
+        let unproven: [ConfigReport.Setting] = failed.filter { setting in
+            !writer.reports.values.contains { report in
+                report[setting.key].map { $0.state == .applied && $0.origin == SettingOrigin.cluster.rawValue } ?? false
+            }
+        }
+        guard !unproven.isEmpty else {
+            return terminal.warn("\(outcome); other nodes run with it, so give this one its own value in its file")
+        }
+        do throws(CommandFailure) {
+            try writer.apply(Dictionary(uniqueKeysWithValues: unproven.map { ($0.key, $0.provenValue) }), terminal)
+        } catch {
+            throw CommandFailure("\(outcome)\nUndo that with ddbnode config, which has failed now: \(error.message)")
+        }
+        throw CommandFailure("\(outcome)\nThe change of \(unproven.map(\.key).joined(separator: ", ")) is withdrawn.")
+    }
+
+    private func setVote(of id: Int, to votes: Bool) throws(CommandFailure) {
+        let writer: ConfigWriter = try ConfigWriter(client)
+        let changes: String = try writer.stamped([NodeEntry.votes.key(of: id): "\(votes)"])
+        if let setting = try writer.check(changes)[id]?[ClusterKeys.votes], setting.nextValue != "\(votes)" {
+            let place: String = ConfigClient.place(setting.origin) ?? "its configuration"
+            throw CommandFailure("node \(id) has \(ClusterKeys.votes) from \(place); take it out there, and reload it")
+        }
+        try writer.store(.set(changes: changes), terminal)
+        guard writer.reports[id] != nil else { return }
+        try client.wait(for: "the vote of node \(id)", seconds: timeoutSeconds, terminal) {
+            let now: ClusterOverview? = try? client.overview()
+            guard now?.member(id)?.votes != votes else { return nil }
+            return client.obstacle(of: id, in: now) ?? "the master has yet to change its list of members"
         }
     }
 

@@ -87,8 +87,15 @@ package struct AdminGateway {
         // The command shows what listens in the node's network.
         case .reach, .relayed(_, .reach):
             done(client.isOperator ? nil : ReplyError(.adminRefused, "an account may not run .reach: connect through the node's data directory"))
-        // An import creates accounts with any privileges, and a restored table can have any table's rows.
-        case .importing(.start, _), .relayed(_, .importing(.start, _)), .backup(.restoreTable, _), .relayed(_, .backup(.restoreTable, _)):
+        case .rotate(.accept, _), .rotate(.use, _), .rotate(.retire, _), .relayed(_, .rotate(.accept, _)), .relayed(_, .rotate(.use, _)),
+            .relayed(_, .rotate(.retire, _)):
+            let advice: String = "connect through the node's data directory, with the cluster's secret, or with a certificate of tls.operators"
+            done(client.isOperator ? nil : ReplyError(.adminRefused, "an account may not change the cluster's secret: \(advice)"))
+        case .config(.get, _), .relayed(_, .config(.get, _)): Privilege.operateCluster.check(client, done: done)
+        // An import creates accounts with any privileges, and a restored table can have any table's rows. The configuration decides about
+        // encryption, and about where all data is copied to.
+        case .importing(.start, _), .relayed(_, .importing(.start, _)), .backup(.restoreTable, _), .relayed(_, .backup(.restoreTable, _)), .config,
+            .relayed(_, .config):
             Privilege.operateCluster.check(client) { refusal in
                 if let refusal { done(refusal) } else { Privilege.importAccounts.check(client, done: done) }
             }
@@ -96,7 +103,8 @@ package struct AdminGateway {
             .relayed:
             Privilege.operateCluster.check(client, done: done)
         case .verify(let scope): Privilege.read(scope).check(client, done: done)
-        case .events, .digests, .sessions, .settings, .remove, .rebuild, .promote, .switchover, .pause, .resume, .reload, .restart, .shutdown:
+        case .events, .digests, .sessions, .settings, .remove, .rebuild, .promote, .promoteAfterSiteLoss, .switchover, .pause, .resume, .reload,
+            .restart, .shutdown, .rotate:
             Privilege.operateCluster.check(client, done: done)
         }
     }

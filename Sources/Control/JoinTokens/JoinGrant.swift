@@ -4,6 +4,20 @@ import Digests
 
 /// The reply to a valid join token: everything that a new node needs in order to write its configuration.
 package struct JoinGrant: Equatable, Sendable {
+    /// The issuer's settings, with the cluster's values kept apart so that they can still change. Release 0.2.0 sends none.
+    package struct Layers: Equatable, Sendable {
+        /// The text of the cluster's configuration.
+        package let cluster: String
+        /// The shared settings and the options that the issuer would have without it.
+        package let settings: [String: String], options: [String: String]
+
+        package init(cluster: String, settings: [String: String], options: [String: String]) {
+            self.cluster = cluster
+            self.settings = settings
+            self.options = options
+        }
+    }
+
     package let issuerProof: String
     /// The cluster's secret, or the text of a gateway's key.
     package let secret: [UInt8]
@@ -19,6 +33,7 @@ package struct JoinGrant: Equatable, Sendable {
     package let databaseOptions: [String: String]
     /// The contents of the files that settings name, by key.
     package var files: [String: [UInt8]] = [:]
+    package var layers: Layers?
 
     package init(
         issuerProof: String, secret: [UInt8], master: NodeAddress, memberAddresses: [String], unixTimeMs: Int,
@@ -44,9 +59,15 @@ package struct JoinGrant: Equatable, Sendable {
             ["time_ms", "\(unixTimeMs)"], ["version", version], ["protocol.oldest", "\(protocols.lowerBound)"],
             ["protocol.newest", "\(protocols.upperBound)"], ["database.version", databaseVersion],
         ]
+        var layered: [[String?]] = []
+        if let layers {
+            layered = [["configuration", layers.cluster]]
+            layered += layers.settings.map { ["own.setting." + $0, $1] }
+            layered += layers.options.map { ["own.option." + $0, $1] }
+        }
         return AdminTable(
             ["name", "value"],
-            fixed + settings.map { ["setting." + $0, $1] } + databaseOptions.map { ["option." + $0, $1] }
+            fixed + layered + settings.map { ["setting." + $0, $1] } + databaseOptions.map { ["option." + $0, $1] }
                 + files.map { ["file." + $0, Digests.base64($1)] })
     }
 
@@ -74,6 +95,9 @@ package struct JoinGrant: Equatable, Sendable {
         databaseVersion = values["database.version"] ?? "-"
         settings = group("setting.")
         databaseOptions = group("option.")
+        layers = values["configuration"].map {
+            Layers(cluster: $0, settings: group("own.setting."), options: group("own.option."))
+        }
         files = group("file.").compactMapValues { Digests.decodedBase64($0) }
     }
 }

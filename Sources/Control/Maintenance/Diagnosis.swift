@@ -45,7 +45,13 @@ package struct Diagnosis: Sendable {
             checkTables(tables)
         }
         checkDifferences(cluster, stores, sharedKeys: sharedKeys)
-        for node in cluster.members { if let facts = inspections[node.id] { checkMachine(of: node, facts) } }
+        checkConfiguration(cluster)
+        for node in cluster.members {
+            guard let facts = inspections[node.id] else { continue }
+            checkMachine(of: node, facts)
+            let master: Inspection? = node.isMaster || node.isWitness ? nil : cluster.master.flatMap { stores[$0.id] }
+            findings += TakeoverReadiness(node: node.id, facts: facts, master: master).findings
+        }
         if let early = clockOffsetsMs.min(by: { $0.value < $1.value }),
             let late = clockOffsetsMs.max(by: { $0.value < $1.value }),
             late.value - early.value > Self.clockSpreadMsMax
@@ -103,6 +109,21 @@ package struct Diagnosis: Sendable {
             fix)
     }
 
+    private mutating func checkConfiguration(_ cluster: ClusterOverview) {
+        let hasListedValues: Bool = findings.contains {
+            ["differing-setting", "differing-variable"].contains($0.check)
+        }
+        for note in cluster.settingsNotes where note.kind != .differingValues || !hasListedValues {
+            add(note.kind.rawValue, [], note.message, note.advice)
+        }
+        guard let site = cluster.preferredSite,
+            !cluster.members.contains(where: { $0.site == site && $0.votes && !$0.isWitness })
+        else { return }
+        add(
+            "preferred-site", [], "The preferred site \(site) has no voting node with data.",
+            "Run ddbnode switchover --site \(site), or ddbnode config set failover.preferredSite with another site.")
+    }
+
     private mutating func checkTables(_ facts: Inspection) {
         for (name, problem) in facts.all(.diverging) {
             let split = problem.lastIndex(of: ";") ?? problem.endIndex
@@ -150,9 +171,13 @@ package struct Diagnosis: Sendable {
         let servers = versions.mapValues { String($0.databaseVersion.prefix { $0 != "-" }) }.filter { $1 != "" }
         compare("database-version", "MariaDB", servers, "Install the same MariaDB on every machine, \(rolling)")
         for key in sharedKeys {
-            compare(
-                "setting", key, stores.compactMapValues { $0[.setting, key] },
-                "Set \(key) to one value in every node.json, \(rolling)")
+            let isAccess: Bool =
+                key.hasPrefix("backup.") && !["backup.schedule", "backup.keep", "backup.verifySchedule"].contains(key)
+            let fix: String =
+                key == "authentication"
+                ? "Set \(key) to one value in every node.json, \(rolling)"
+                : isAccess ? "Run ddbnode backup enable." : "Run ddbnode config set \(key) <value>."
+            compare("setting", key, stores.compactMapValues { $0[.setting, key] }, fix)
         }
         for name in Set(stores.values.flatMap { $0.all(.variable).map(\.name) }).subtracting(Self.perNodeVariables)
             .sorted()
@@ -160,7 +185,7 @@ package struct Diagnosis: Sendable {
             let fix =
                 name == "system_time_zone"
                 ? "Give every machine the same time zone,"
-                : "Set \(name) to one value in every node's database.options,"
+                : "Give \(name) one value, with ddbnode config set or in every node's database.options,"
             compare("variable", name, stores.compactMapValues { $0[.variable, name] }, "\(fix) \(rolling)")
         }
     }
@@ -188,7 +213,7 @@ package struct Diagnosis: Sendable {
                 add(
                     "buffer-pool", [id],
                     "Node \(id) has a buffer pool of \(ByteSize.text(pool)) for \(ByteSize.text(tables)) of tables, with \(ByteSize.text(memory)) of memory.",
-                    "Set \"innodb_buffer_pool_size\": \"\(ByteSize.option(advised))\" in its database.options, then run ddbnode restart \(id)."
+                    "Run ddbnode config set database.options.innodb_buffer_pool_size \(ByteSize.option(advised)), or set that in its own file, and restart."
                 )
             }
         }
@@ -207,7 +232,8 @@ package struct Diagnosis: Sendable {
             add(
                 "certificate", [id],
                 "The TLS certificate of node \(id) \(days < 0 ? "has expired" : "expires in \(days) days").",
-                "Replace the files of tls.certificate and tls.key, then run systemctl reload ddbnode.")
+                "Replace the files of tls.certificate and tls.key if it has them, then run ddbnode rotate certificates."
+            )
         }
     }
 }

@@ -7,14 +7,17 @@ package struct OperationPlan: Equatable, Sendable {
     package enum Request: Equatable, Sendable {
         /// Without a target, the most advanced slave is chosen.
         case switchover(to: Int?)
-        case promote(Int, force: Bool)
+        case switchoverToSite(String)
+        case promote(Int, force: Bool, isSiteLost: Bool = false)
+        case setVote(Int, Bool)
         case remove(Int), rebuild(Int), restart(Int)
         case rollingRestart, pause, resume, acknowledge
     }
 
     package enum Step: Equatable, Sendable {
         case switchover(from: Int, to: Int)
-        case promote(Int, force: Bool)
+        case promote(Int, force: Bool, isSiteLost: Bool = false)
+        case setVote(Int, Bool), preferSite(String)
         case remove(Int), rebuild(Int), restart(Int)
         case pause, resume, acknowledge
 
@@ -22,7 +25,10 @@ package struct OperationPlan: Equatable, Sendable {
             switch self {
             case .switchover(let from, let to):
                 "Make node \(to) the master instead of node \(from). Writes wait briefly, and none is lost."
-            case .promote(let id, let force): "Make node \(id) the master\(force ? " by force" : "")."
+            case .promote(let id, _, isSiteLost: true): "Make node \(id) the master by force, and for good."
+            case .promote(let id, let force, _): "Make node \(id) the master\(force ? " by force" : "")."
+            case .setVote(let id, let votes): votes ? "Give node \(id) a vote." : "Take the vote from node \(id)."
+            case .preferSite(let site): "Make \(site) the preferred site."
             case .remove(let id): "Remove node \(id) from the cluster permanently."
             case .rebuild(let id): "Replace the database of node \(id) with a snapshot of another node."
             case .restart(let id): "Restart node \(id), which disconnects its clients."
@@ -36,7 +42,9 @@ package struct OperationPlan: Equatable, Sendable {
             let (action, node): (String, Int?) =
                 switch self {
                 case .switchover(_, let to): ("switchover", to)
-                case .promote(let id, _): ("promote", id)
+                case .promote(let id, _, _): ("promote", id)
+                case .setVote(let id, let votes): (votes ? "vote-on" : "vote-off", id)
+                case .preferSite: ("prefer-site", nil)
                 case .remove(let id): ("remove", id)
                 case .rebuild(let id): ("rebuild", id)
                 case .restart(let id): ("restart", id)
@@ -52,6 +60,9 @@ package struct OperationPlan: Equatable, Sendable {
         package let reason: String
     }
 
+    private static let tooFewVotersWarning: String =
+        "Fewer than three voters remain, so there is no automatic failover until another node joins."
+
     package private(set) var steps: [Step] = []
     package private(set) var warnings: [String] = []
 
@@ -60,8 +71,12 @@ package struct OperationPlan: Equatable, Sendable {
 
     package init(_ request: Request, in cluster: ClusterOverview) throws(Refusal) {
         switch request {
-        case .switchover(let target): steps = [try cluster.switchover(to: target)]
-        case .promote(let id, let force): try planPromotion(of: cluster.reachable(id), force: force, cluster)
+        case .switchover(let target): try planSwitchover(to: target, cluster)
+        case .switchoverToSite(let site): try planMove(to: site, cluster)
+        case .promote(let id, let force, let isSiteLost):
+            try planPromotion(of: cluster.reachable(id), force: force, cluster)
+            if isSiteLost { try planLossOfSite(promoting: cluster.reachable(id), cluster) }
+        case .setVote(let id, let votes): try planVote(of: cluster.reachable(id), votes, cluster)
         case .remove(let id): try planRemoval(of: cluster.existing(id), cluster)
         case .rebuild(let id): try planRebuild(of: cluster.reachable(id), cluster)
         case .restart(let id): try planRestart(of: cluster.reachable(id), cluster)
@@ -76,6 +91,73 @@ package struct OperationPlan: Equatable, Sendable {
         }
     }
 
+    private mutating func planSwitchover(to target: Int?, _ cluster: ClusterOverview) throws(Refusal) {
+        steps = [try cluster.switchover(to: target)]
+        guard case .switchover(_, let id)? = steps.first, let site = cluster.member(id)?.site,
+            let preferred = cluster.preferredSite, site != preferred,
+            cluster.members.contains(where: { $0.site == preferred && $0.votes && !$0.isWitness })
+        else { return }
+        warnings = ["Node \(id) will hand back to the preferred site \(preferred). To stay, give --site \(site)."]
+    }
+
+    /// A site without a voter gets votes first. If it then has a majority of its own, the other sites give theirs up.
+    private mutating func planMove(to site: String, _ cluster: ClusterOverview) throws(Refusal) {
+        let master: ClusterOverview.Member = try cluster.requiredMaster()
+        let nodes: [ClusterOverview.Member] = cluster.members.filter { $0.site == site && !$0.isWitness }
+        guard !nodes.isEmpty else {
+            throw Refusal(
+                reason: "site \(site) has no node with data; the sites are \(cluster.siteNames.joined(separator: ", "))"
+            )
+        }
+        let preference: [Step] = cluster.preferredSite.map { $0 == site ? [] : [.preferSite(site)] } ?? []
+        guard master.site != site else {
+            guard !preference.isEmpty else { throw Refusal(reason: "the master is in site \(site) already") }
+            return steps = preference
+        }
+        let movesVotes: Bool = !nodes.contains(where: \.votes)
+        let able: [ClusterOverview.Member] = Array(
+            nodes.filter { $0.isWorking && ($0.votes || movesVotes) }.prefix(cluster.voterCountToKeep))
+        guard let target = cluster.best(of: able) else {
+            throw Refusal(reason: "no node of site \(site) can become master now; see ddbnode status")
+        }
+        steps = [.switchover(from: master.id, to: target.id)] + preference
+        guard movesVotes else { return }
+        try cluster.requireNoWitness()
+        steps = able.map { .setVote($0.id, true) } + steps
+        if able.count >= 3 { return steps += cluster.members.filter(\.votes).map { .setVote($0.id, false) } }
+        warnings = [
+            "Site \(site) has too few nodes for a majority of its own, so commits will wait for another site.",
+            "The new votes stay until you run ddbnode vote <id> off.",
+        ]
+    }
+
+    private mutating func planVote(of node: ClusterOverview.Member, _ votes: Bool, _ cluster: ClusterOverview)
+        throws(Refusal)
+    {
+        try cluster.requireNoWitness()
+        guard try cluster.requiredMaster().id != node.id || votes else {
+            throw Refusal(reason: "node \(node.id) is the master, which always votes; run ddbnode switchover first")
+        }
+        steps = [.setVote(node.id, votes)]
+        guard !votes, node.votes else { return }
+        warnings = cluster.members.count(where: \.votes) <= 3 ? [Self.tooFewVotersWarning] : []
+    }
+
+    /// The survivors get the votes. If they are enough for elections, the lost nodes return without a vote.
+    private mutating func planLossOfSite(promoting node: ClusterOverview.Member, _ cluster: ClusterOverview) {
+        let stores: [ClusterOverview.Member] = cluster.members.filter { !$0.isWitness }
+        let survivors: [ClusterOverview.Member] = stores.filter { $0.state != nil }
+        steps = [.promote(node.id, force: true, isSiteLost: true)]
+        if survivors.count >= 3 {
+            steps += stores.filter { $0.state == nil && $0.votes }.map { .setVote($0.id, false) }
+        }
+        steps += cluster.preferredSite.map { $0 == node.site ? [] : [.preferSite(node.site)] } ?? []
+        let others: [ClusterOverview.Member] = survivors.filter { $0.id != node.id }
+        let voters: [ClusterOverview.Member] = [node] + others.filter { !$0.isNonVoter } + others.filter(\.isNonVoter)
+        steps += voters.prefix(cluster.voterCountToKeep).filter(\.isNonVoter).map { .setVote($0.id, true) }
+        warnings.append("When the unreachable nodes return, they give way, and lose the writes that only they have.")
+    }
+
     private mutating func planPromotion(of node: ClusterOverview.Member, force: Bool, _ cluster: ClusterOverview)
         throws(Refusal)
     {
@@ -84,7 +166,10 @@ package struct OperationPlan: Equatable, Sendable {
             let advice = master.id == node.id ? "" : "; use ddbnode switchover --to \(node.id), which loses nothing"
             throw Refusal(reason: "node \(master.id) is master\(advice)")
         }
-        steps = [.promote(node.id, force: force)]
+        guard force || !node.isNonVoter else {
+            throw Refusal(reason: "node \(node.id) has no vote; promote a voter, or give --force if they are all lost")
+        }
+        steps = [.promote(node.id, force: force)] + (node.isNonVoter ? [.setVote(node.id, true)] : [])
         guard force else { return }
         warnings = [
             "Acknowledged writes that node \(node.id) has not received are lost. It has applied \(node.applied?.description ?? "nothing").",
@@ -100,8 +185,7 @@ package struct OperationPlan: Equatable, Sendable {
                 "Node \(node.id) at \(node.address) still runs. It will refuse all statements; stop it afterwards.")
         }
         if node.votes, cluster.members.count(where: \.votes) <= 3 {
-            warnings.append(
-                "Fewer than three voters remain, so there is no automatic failover until another node joins.")
+            warnings.append(Self.tooFewVotersWarning)
         }
     }
 
@@ -168,17 +252,29 @@ extension ClusterOverview {
         return master
     }
 
+    /// Votes move to the nodes that joined first, so that a later slave for reports stays without one.
+    fileprivate var voterCountToKeep: Int { max(3, members.count(where: \.votes)) }
+
+    fileprivate func requireNoWitness() throws(Refusal) {
+        guard let witness = members.first(where: \.isWitness) else { return }
+        throw Refusal(reason: "the voters cannot change while there is a witness; remove node \(witness.id) first")
+    }
+
+    /// Health counts first, then the site in which the master should stay, and then the applied position.
+    fileprivate func best(of nodes: [Member]) -> Member? {
+        func rank(_ node: Member) -> (Int, Int, Position) {
+            (node.problem == nil ? 1 : 0, node.site == preferredSite ?? master?.site ? 1 : 0, node.applied ?? .start)
+        }
+        return nodes.max { rank($0) < rank($1) }
+    }
+
     fileprivate func switchover(to target: Int?) throws(Refusal) -> OperationPlan.Step {
         let master = try requiredMaster()
         let candidates = members.filter { !$0.isMaster && !$0.isWitness && $0.votes && $0.state?.isReplicating == true }
         guard let target else {
-            guard
-                let best = candidates.max(by: {
-                    ($0.problem == nil ? 1 : 0, $0.applied ?? .start) < (
-                        $1.problem == nil ? 1 : 0, $1.applied ?? .start
-                    )
-                })
-            else { throw Refusal(reason: "no slave can become master now; see ddbnode status") }
+            guard let best = best(of: candidates) else {
+                throw Refusal(reason: "no slave can become master now; see ddbnode status")
+            }
             return .switchover(from: master.id, to: best.id)
         }
         let node = try reachable(target)
@@ -186,7 +282,7 @@ extension ClusterOverview {
         guard candidates.contains(node) else {
             throw Refusal(
                 reason:
-                    "node \(target) cannot become master: it \(node.isWitness ? "is a witness" : node.problem ?? "does not vote yet")"
+                    "node \(target) cannot become master: it \(node.isWitness ? "is a witness" : node.isNonVoter ? "has no vote" : node.problem ?? "does not vote yet")"
             )
         }
         return .switchover(from: master.id, to: target)

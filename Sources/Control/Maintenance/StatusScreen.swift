@@ -4,9 +4,12 @@ package import Telemetry
 /// The text of `ddbnode status`.
 package enum StatusScreen {
     package static func lines(_ cluster: ClusterOverview) -> [String] {
-        let rows = cluster.members.map { node in
-            [
-                "\(node.id)", node.address, node.role + (node.votes || node.state == nil ? "" : " (learner)"),
+        let showsSites: Bool = !cluster.siteNames.allSatisfy { $0 == "default" }
+        let rows = cluster.members.map { node -> [String?] in
+            let kind: String = node.isNonVoter ? " (no vote)" : node.votes || node.state == nil ? "" : " (learner)"
+            let place: [String?] = ["\(node.id)", node.address] + (showsSites ? [node.site] : [])
+            return place + [
+                node.role + kind,
                 node.state?.description ?? "unreachable",
                 node.lagMs.map { $0 < 1000 ? "\($0) ms" : "\($0 / 1000) s" }, node.clientCount.map(String.init),
                 node.diskFreeBytes.map(ByteSize.text),
@@ -14,7 +17,10 @@ package enum StatusScreen {
                 node.databaseVersion.split(separator: "-").first.map(String.init),
             ]
         }
-        let header = ["NODE", "ADDRESS", "ROLE", "STATE", "LAG", "CLIENTS", "DISK FREE", "VERSION", "MARIADB"]
+        let header: [String] =
+            ["NODE", "ADDRESS"] + (showsSites ? ["SITE"] : []) + [
+                "ROLE", "STATE", "LAG", "CLIENTS", "DISK FREE", "VERSION", "MARIADB",
+            ]
         var notes = cluster.members.flatMap { node in
             [
                 node.problem.map {
@@ -30,6 +36,7 @@ package enum StatusScreen {
                 notes = ["Automatic failover needs three voting nodes, of which one may be a witness."]
             }
         }
+        notes += cluster.notes + cluster.siteLosses.map(\.sentence)
         let gateways: [[String?]] = cluster.gateways.map {
             [$0.name, $0.address, "\($0.clientCount)", $0.version, $0.keyID.isEmpty ? nil : $0.keyID]
         }

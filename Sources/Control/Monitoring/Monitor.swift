@@ -132,7 +132,8 @@ package import Telemetry
     func makePeerClient(to member: Member) -> PeerClient { PeerClient(context, member.id, monitoredNode.elections.address(of: member).description) }
 
     func makeClusterSummary(_ others: [NodeReport]) -> ClusterSummary {
-        ClusterSummary(name: context.settings.cluster.name, context.membership.configuration, own: monitoredNode.report, others: others)
+        ClusterSummary(
+            name: context.settings.cluster.name, context.membership.configuration, own: monitoredNode.report, others: others, sites: context.sites)
     }
 
     /// Sends a request to every member, including this node. The responses are sorted by node ID.

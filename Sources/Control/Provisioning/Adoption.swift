@@ -273,7 +273,7 @@ package struct Adoption {
             for (key, value) in [("role", "master"), ("data", data), ("authentication", "accounts")] {
                 text.set(key, value)
             }
-            text.set("database.options", object: options)
+            text.set(ConfigurationText.asDefault("database.options"), object: options)
             do throws(SystemError) { try TextFile.replace(path, with: text.text) } catch {
                 throw CommandFailure("\(path) can't be written: \(error)")
             }
@@ -284,7 +284,7 @@ package struct Adoption {
         installation.startsService = false
         text = installation.configuration(text, cluster: "ddb")
         text.set("authentication", "accounts")
-        text.set("database.options", object: options)
+        text.set(ConfigurationText.asDefault("database.options"), object: options)
         guard let secret = try? Digests.randomHex(32) else {
             throw CommandFailure("the system's random source is not readable")
         }

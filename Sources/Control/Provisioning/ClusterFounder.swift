@@ -108,10 +108,11 @@ package struct ClusterFounder {
         var text: ConfigurationText = installation.configuration(
             ConfigurationText(), cluster: name, options: inherited.options)
         text.set("authentication", Authentication.accounts.rawValue)
+        let tlsKey: String = ConfigurationText.asDefault("tls.clients")
         // The applications of a cluster that had accounts may be unable to use TLS.
-        if inherited.settings["authentication"] == nil { text.set("tls.clients", ClientEncryption.require.rawValue) }
-        for (key, json) in inherited.settings.sorted(by: <) { text.set(key, json: json) }
-        if let clientEncryption { text.set("tls.clients", clientEncryption.rawValue) }
+        if inherited.settings["authentication"] == nil { text.set(tlsKey, ClientEncryption.require.rawValue) }
+        text.inherit(inherited.settings)
+        if let clientEncryption { text.set(tlsKey, clientEncryption.rawValue) }
         return text
     }
 }

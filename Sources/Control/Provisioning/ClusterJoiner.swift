@@ -33,6 +33,9 @@ package struct ClusterJoiner {
         {
             throw CommandFailure(refusal)
         }
+        guard installation.votes || grant.layers != nil else {
+            throw CommandFailure("ddbnode \(grant.version) gives every slave a vote; upgrade the cluster first")
+        }
         let problems: [String] = ReachabilityCheck(
             installation: installation, issuer: token.issuer, secret: grant.secret
         ).problems(terminal)
@@ -47,14 +50,17 @@ package struct ClusterJoiner {
         var leading = ConfigurationText()
         leading.set("role", (installation.isWitness ? NodeKind.witness : .slave).rawValue)
         leading.set("master", grant.master == installation.address ? token.issuer : grant.master)
+        let shared: ClusterConfiguration = grant.layers.flatMap { ClusterConfiguration(text: $0.cluster) } ?? .init()
+        let hasOwnBackups: Bool = !installation.isWitness && shared[ClusterKeys.repository] == nil
         var configuration = installation.configuration(
-            leading, cluster: token.clusterName, options: grant.databaseOptions)
-        for (key, json) in grant.settings.sorted(by: { $0.key < $1.key })
-        where !installation.isWitness || key != "authentication" {
-            configuration.set(key, json: json)
-        }
+            leading, cluster: token.clusterName, options: grant.layers?.options ?? grant.databaseOptions)
+        configuration.inherit(
+            (grant.layers?.settings ?? grant.settings).filter { key, _ in
+                ClusterKeys.backupAccess.contains(key)
+                    ? hasOwnBackups : !installation.isWitness || key != "authentication" && !key.hasPrefix("mysql.")
+            })
         let settings: NodeSettings = try installation.write(
-            configuration, secret: grant.secret, files: installation.isWitness ? [:] : grant.files)
+            configuration, secret: grant.secret, files: hasOwnBackups ? grant.files : [:], cluster: shared)
         installation.warnAboutRepository(settings.backup, terminal)
         let cluster = try installation.start(terminal)
         let outcome = cluster.map {

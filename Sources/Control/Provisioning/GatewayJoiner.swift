@@ -117,9 +117,7 @@ package struct GatewayJoiner {
         try FileIO.createDirectories(TextFile.parentDirectory(of: config), mode: 0o755)
         try FileIO.createDirectories(data, mode: 0o700)
         try TextFile.replace(keyPath, with: key + "\n")
-        _ = try NodeSettings.load(
-            bytes: Array(text.text.utf8), source: config, isOpenToOthers: false, flags: CommandLineFlags()
-        ).get()
+        _ = try SettingsSource(file: config).load(Array(text.text.utf8)).get()
         try installation.replace(config, with: Array(text.text.utf8), mode: 0o644)
         guard let owner = SystemService.owner else { return }
         var owned: [String] = [data, keyPath]

@@ -1,5 +1,6 @@
 import AdminClient
 import BackupRepository
+import ClusterConfig
 package import ClusterModel
 import Console
 import DataDirectory
@@ -17,7 +18,7 @@ package struct Installation {
     package static let defaultConfigPath: String = "/etc/ddbnode/node.json"
     package static let defaultDataPath: String = "/var/lib/ddbnode"
     /// The files of a data directory that a repeated command writes again.
-    static let seededFiles: [String] = [StartFiles.firstStart, IssuedTokens.fileName]
+    static let seededFiles: [String] = [StartFiles.firstStart, IssuedTokens.fileName, ConfigurationFile.name]
     private static let masterPort: UInt16 = 3306
 
     package let address: NodeAddress
@@ -26,6 +27,8 @@ package struct Installation {
     /// Each overrides the default of its key with an address or `off`.
     package var mysqlListen: String?, mysqlMasterListen: String?, httpListen: String?
     package var memoryBytes: Int?
+    package var site: String?
+    package var votes: Bool = true
     package var isWitness: Bool = false, replacesFiles: Bool = false, startsService: Bool = true
     /// The value of `database.program`.
     package var serverProgram: String?
@@ -76,7 +79,7 @@ package struct Installation {
     func check(_ terminal: Terminal, allowing others: [String] = []) throws(CommandFailure) -> String? {
         guard
             ((try? FileIO.entryNames(in: dataPath)) ?? []).allSatisfy(
-                (["lost+found"] + Self.seededFiles + others).contains)
+                (["lost+found"] + Self.seededFiles + ConfigurationFile.fileNames + others).contains)
         else {
             throw CommandFailure(
                 "the data directory \(dataPath) is not empty, and nothing was changed; stop its node and empty it, or give another with --data"
@@ -149,7 +152,9 @@ package struct Installation {
             let port: UInt16? = NodeAddress(listen).flatMap { key != "listen" && $0.host == bindHost ? $0.port : nil }
             text.set(key, port.map { ":\($0)" } ?? listen)
         }
-        text.set("http.plainProbes", json: "true")
+        if let site { text.set("site", site) }
+        if !votes { text.set(ConfigurationText.asDefault(ClusterKeys.votes), json: "false") }
+        text.set(ConfigurationText.asDefault("http.plainProbes"), json: "true")
         text.set("data", dataPath)
         text.set("cluster.name", cluster)
         text.set("cluster.secretFile", companionPath("secret"))
@@ -160,7 +165,7 @@ package struct Installation {
         while FileTree.freeBytes(in: path) == nil, path != "/" { path = TextFile.parentDirectory(of: path) }
         let memory = memoryBytes ?? MachineResources().memoryBytes ?? 0
         let sizing = DatabaseSizing(memoryBytes: memory, diskFreeBytes: FileTree.freeBytes(in: path) ?? 0)
-        text.set("database.options", object: options.merging(sizing.options) { $1 })
+        text.set(ConfigurationText.asDefault("database.options"), object: options.merging(sizing.options) { $1 })
         return text
     }
 
@@ -168,18 +173,21 @@ package struct Installation {
     ///
     /// - Parameters:
     ///   - files: the contents of the files that backup settings name, by key. The node gets its own copies.
+    ///   - cluster: the cluster's configuration, which the node then has at its first start.
     ///   - seed: writes the initial files of the data directory.
     /// - Returns: the settings as the node will read them.
     @discardableResult func write(
-        _ given: ConfigurationText, secret: [UInt8], files: [String: [UInt8]] = [:], seed: () throws -> Void = {}
+        _ given: ConfigurationText, secret: [UInt8], files: [String: [UInt8]] = [:],
+        cluster: ClusterConfiguration = ClusterConfiguration(), seed: () throws -> Void = {}
     ) throws(CommandFailure) -> NodeSettings {
         var configuration: ConfigurationText = given
         let owner = SystemService.owner
         do {
             try FileIO.createDirectories(TextFile.parentDirectory(of: configPath), mode: 0o755)
             try FileIO.createDirectories(dataPath, mode: 0o700)
-            let seeded = Self.seededFiles.map { dataPath + "/" + $0 }
-            seeded.forEach(FileIO.removeIfPresent)
+            let seeded = (Self.seededFiles + ConfigurationFile.fileNames).map { dataPath + "/" + $0 }
+            for name in Self.seededFiles { FileIO.removeIfPresent(dataPath + "/" + name) }
+            if cluster != ClusterConfiguration() { try ConfigurationFile(in: dataPath).store(cluster) }
             try seed()
             // The reader of a secret file drops one line ending.
             try replace(
@@ -188,22 +196,21 @@ package struct Installation {
             for (key, _, name) in BackupSettings.fileKeys {
                 guard let contents = files[key] else { continue }
                 try replace(companionPath(name), with: contents, mode: 0o600)
-                configuration.set(key, companionPath(name))
+                configuration.set(ConfigurationText.asDefault(key), companionPath(name))
                 copies.append(companionPath(name))
             }
             let bytes = Array(configuration.text.utf8)
-            let settings: NodeSettings = try NodeSettings.load(
-                bytes: bytes, source: configPath, isOpenToOthers: false, flags: CommandLineFlags()
-            ).get()
+            _ = try SettingsSource(file: configPath).load(bytes).get()
             for path in [dataPath, companionPath("secret")] + copies + seeded.filter(FileIO.exists) {
                 if let owner, chown(path, owner.user, owner.group) != 0 { throw SystemError("chown \(path)") }
             }
             guard chmod(dataPath, 0o700) == 0 else { throw SystemError("chmod \(dataPath)") }
             try replace(configPath, with: bytes, mode: 0o640)
             if let owner, chown(configPath, 0, owner.group) != 0 { throw SystemError("chown \(configPath)") }
+            let settings: NodeSettings = SettingsSource(file: configPath).loadValidPartsOfNode()
             if SystemService.isAvailable, [configPath, dataPath].allSatisfy(SystemService.canUse) {
                 try SystemService.configure(
-                    config: configPath, data: dataPath,
+                    config: configPath, data: dataPath, secret: companionPath("secret"),
                     repository: settings.backup.isInBucket ? nil : settings.backup.repository)
             }
             return settings
@@ -263,7 +270,7 @@ package struct Installation {
 
     // MARK: Starting
 
-    /// Starts the service and waits until the node works as a voting member. Returns nil if it was not to be started,
+    /// Starts the service and waits until the node works and has its vote. Returns nil if it was not to be started,
     /// or systemd cannot run it.
     func start(_ terminal: Terminal) throws(CommandFailure) -> ClusterOverview? {
         guard startsService, SystemService.isAvailable else { return nil }
@@ -282,7 +289,7 @@ package struct Installation {
                     total = .some(client.snapshotBytes(of: cluster.master?.id))
                 }
                 return client.obstacle(of: own.id, in: cluster, snapshotBytes: total ?? nil)
-                    ?? (own.votes ? nil : "node \(own.id) does not vote yet")
+                    ?? (own.votes || !votes ? nil : "node \(own.id) does not vote yet")
             }
         } catch {
             throw SystemService.failure(error.message)

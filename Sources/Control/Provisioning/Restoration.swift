@@ -124,7 +124,8 @@ package struct Restoration {
     func inheritance(of directory: RestoredDirectory) throws(CommandFailure) -> Inheritance {
         var inherited: Inheritance = Inheritance(options: directory.environment.relocatedOptions)
         inherited.settings = directory.environment.nodeSettings.filter { key, _ in
-            NodeSettings.sharedKeys.contains(key) && !Self.accessKeys.contains(key)
+            (NodeSettings.sharedKeys.contains(key) || ClusterKeys.isSettable(key)) && !Self.accessKeys.contains(key)
+                && key != ClusterKeys.preferredSite
                 && !(directory.isClone && key.hasPrefix("backup."))
         }
         guard !directory.isClone else { return inherited }

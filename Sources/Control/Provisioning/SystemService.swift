@@ -1,4 +1,4 @@
-import AdminClient
+package import AdminClient
 import DataDirectory
 import Glibc
 import SystemIO
@@ -30,22 +30,45 @@ package enum SystemService {
     }
 
     /// Points the unit at paths other than its defaults.
-    static func configure(config: String, data: String, repository: String?) throws(SystemError) {
-        let backupDropIn: String = dropInDirectory + "/backup.conf"
-        if let repository, canUse(repository) {
-            try FileIO.createDirectories(dropInDirectory, mode: 0o755)
-            // The dash lets the node start while a share is missing.
-            try TextFile.replace(backupDropIn, with: "[Service]\nReadWritePaths=-\(repository)\n")
-            chmod(backupDropIn, 0o644)
-        }
+    static func configure(config: String, data: String, secret: String? = nil, repository: String?) throws(SystemError)
+    {
+        if let repository, canUse(repository) { try writeDropIn(for: repository) }
         let dropIn = dropInDirectory + "/paths.conf"
         if config == Installation.defaultConfigPath, data == Installation.defaultDataPath {
             FileIO.removeIfPresent(dropIn)
         } else {
             try FileIO.createDirectories(dropInDirectory, mode: 0o755)
             let start = "ExecStart=\(ProcessEnvironment.programPath) --config \(config) --no-console"
-            try TextFile.replace(dropIn, with: "[Service]\nExecStart=\n\(start)\nReadWritePaths=\(data)\n")
+            try TextFile.replace(
+                dropIn,
+                with: "[Service]\nExecStart=\n\(start)\nReadWritePaths=\(data)\(secret.map { " -" + $0 } ?? "")\n")
             chmod(dropIn, 0o644)
+        }
+        ProcessCommand("systemctl", ["daemon-reload"]).run()
+    }
+
+    private static func writeDropIn(for repository: String) throws(SystemError) {
+        let dropIn: String = dropInDirectory + "/backup.conf"
+        // The repository in use must stay writable until the cluster has moved to the new one.
+        let earlier: [Substring] = try TextFile.read(dropIn)?.split(separator: "\n") ?? ["[Service]"]
+        // The dash lets the node start while a share is missing.
+        let line: Substring = "ReadWritePaths=-\(repository)"
+        try FileIO.createDirectories(dropInDirectory, mode: 0o755)
+        try TextFile.replace(dropIn, with: (earlier.filter { $0 != line } + [line]).map { $0 + "\n" }.joined())
+        chmod(dropIn, 0o644)
+    }
+
+    /// Lets the service write to a directory from its next start on.
+    package static func allowRepository(_ path: String) throws(CommandFailure) {
+        guard canUse(path + "/") else {
+            throw CommandFailure(
+                "the service's sandbox cannot use \(path); choose a plain path, such as /mnt/backup", .usage)
+        }
+        guard isAvailable else {
+            throw CommandFailure("this command needs root, on a machine on which systemd has the service ddbnode")
+        }
+        do throws(SystemError) { try writeDropIn(for: path) } catch {
+            throw CommandFailure("the unit's drop-in cannot be written: \(error)")
         }
         ProcessCommand("systemctl", ["daemon-reload"]).run()
     }

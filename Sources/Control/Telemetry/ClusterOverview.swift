@@ -11,6 +11,10 @@ package struct ClusterOverview: Equatable, Sendable {
         /// Whether the master hears the node on the link that the node has opened.
         package var isLinked: Bool = false
         package var masterPortAddress: String = ""
+        /// It is empty if the node that answered has a release without sites.
+        package var site: String = ""
+        /// Whether the node is meant to have no vote.
+        package var isNonVoter: Bool = false
         /// A phrase that follows "node N".
         package var problem: String?
         package var applied: Position?
@@ -39,7 +43,7 @@ package struct ClusterOverview: Equatable, Sendable {
                 ("clients", .number(clientCount)), ("disk_free_bytes", .number(diskFreeBytes)), ("disk_size_bytes", .number(diskSizeBytes)),
                 ("started_at_ms", .number(startedAtUnixMs)), ("version", text(version)), ("database_version", text(databaseVersion)),
                 ("mysql", text(mysqlAddress)), ("health", text(health)), ("progress", text(progress)), ("linked", .boolean(isLinked)),
-                ("master_port", text(masterPortAddress)),
+                ("master_port", text(masterPortAddress)), ("site", text(site)), ("non_voter", .boolean(isNonVoter)),
             ]
         }
 
@@ -65,6 +69,8 @@ package struct ClusterOverview: Equatable, Sendable {
             progress = values["progress"] ?? ""
             isLinked = values["linked"] == "true"
             masterPortAddress = values["master_port"] ?? ""
+            site = values["site"] ?? ""
+            isNonVoter = values["non_voter"] == "true"
         }
     }
 
@@ -77,6 +83,10 @@ package struct ClusterOverview: Equatable, Sendable {
     package var failuresTolerated: Int?
     package var isFailoverPaused: Bool = false
     package var gateways: [GatewayStatus] = []
+    package var hasAutomaticFailover: Bool = false
+    package var requiredCopies: Int?
+    package var preferredSite: String?
+    package var settingsNotes: [SettingsNote] = []
 
     package init(name: String, reportedBy: Int, members: [Member]) {
         self.name = name
@@ -105,6 +115,8 @@ package struct ClusterOverview: Equatable, Sendable {
         [
             ("cluster", .text(name)), ("health", .text(healthName)), ("verdict", .text(verdict)), ("master", .number(master?.id)),
             ("failures_tolerated", .number(failuresTolerated)), ("failover_paused", .boolean(isFailoverPaused)), ("reported_by", .number(reportedBy)),
+            ("automatic_failover", .boolean(hasAutomaticFailover)), ("required_copies", .number(requiredCopies)),
+            ("preferred_site", .text(preferredSite)),
         ]
     }
 
@@ -113,12 +125,17 @@ package struct ClusterOverview: Equatable, Sendable {
             fields + [
                 ("nodes", .list(members.map { .object([("id", .number($0.id))] + $0.fields) })),
                 ("gateways", .list(gateways.map { $0.json(isForOperator: true) })),
-            ])
+            ] + adviceFields)
     }
+
+    /// What an operator should know although it does not affect the cluster's health.
+    package var notes: [String] { settingsNotes.map { $0.message + " " + $0.advice } + [preferenceNote].compactMap(\.self) }
+
+    var adviceFields: [(String, JSONValueTree)] { [("notes", .list(notes.map { .text($0) })), ("sites", .list(siteLosses.map(\.json)))] }
 
     package var rows: [[String?]] {
         fields.map { [nil, $0, $1.scalarText] } + members.flatMap { member in member.fields.map { ["\(member.id)", $0, $1.scalarText] } }
-            + gatewayRows
+            + gatewayRows + settingsNotes.map { [nil, $0.kind.rawValue, $0.message] }
     }
 
     /// The value has a gateway's fields, separated by spaces.
@@ -134,6 +151,12 @@ package struct ClusterOverview: Equatable, Sendable {
         verdict = own["verdict"] ?? ""
         failuresTolerated = own["failures_tolerated"].flatMap { Int($0) }
         isFailoverPaused = own["failover_paused"] == "true"
+        hasAutomaticFailover = own["automatic_failover"] == "true"
+        requiredCopies = own["required_copies"].flatMap { Int($0) }
+        preferredSite = own["preferred_site"]
+        settingsNotes = rows.filter { $0.count == 3 }.compactMap { row in
+            row[1].flatMap(SettingsNote.Kind.init).map { SettingsNote(kind: $0, message: row[2] ?? "") }
+        }
         for row in rows where row.count == 3 && row[1] == "gateway" {
             let fields: [String?] = (row[2] ?? "").split(separator: " ", omittingEmptySubsequences: false).map { String($0) }
             if let gateway = GatewayStatus(row: fields) { gateways.append(gateway) }

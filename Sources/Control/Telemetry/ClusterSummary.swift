@@ -11,11 +11,13 @@ package struct ClusterSummary: Sendable {
 
     private let clusterName: String
     private let configuration: Configuration
+    private let sites: SiteMap
     private let localReport: NodeReport
     private let reports: [NodeReport]
 
     /// - Parameter others: the reports of the other nodes that responded.
-    package init(name: String, _ configuration: Configuration, own: NodeReport, others: [NodeReport]) {
+    package init(name: String, _ configuration: Configuration, own: NodeReport, others: [NodeReport], sites: SiteMap = SiteMap()) {
+        self.sites = sites
         self.clusterName = name
         self.configuration = configuration
         self.localReport = own
@@ -84,6 +86,8 @@ package struct ClusterSummary: Sendable {
             node.problem = problem(of: id)
             node.isWitness = member?.kind == .witness
             node.isLinked = isLinked(id)
+            node.site = member.map { sites.site(of: $0.id) } ?? ""
+            node.isNonVoter = member.map { $0.kind == .learner && sites.nonVoters.contains($0.id) } ?? false
             guard let report = report(id) else { return node }
             node.state = report.state
             node.isMaster = id == masterReport?.id
@@ -108,6 +112,10 @@ package struct ClusterSummary: Sendable {
         overview.failuresTolerated = masterReport?.failuresTolerated
         overview.isFailoverPaused = reports.contains(where: \.isFailoverPaused)
 
+        overview.hasAutomaticFailover = masterReport?.hasAutomaticFailover ?? false
+        overview.requiredCopies = masterReport?.requiredCopies
+        overview.preferredSite = sites.preferredSite
+        overview.settingsNotes = SettingsSummary.notes(reports)
         return overview
     }
 
@@ -116,13 +124,19 @@ package struct ClusterSummary: Sendable {
     ///   addresses and key IDs.
     package func json(isForOperator: Bool) -> JSONValueTree {
         let verdict = healthVerdict
-        return .object([
-            ("scope", .text(clusterName)), ("told_by", .number(localReport.id)), ("level", .text(verdict.level.rawValue)),
-            ("verdict", .text(verdict.explanation)),
-            ("failures_tolerated", .number(masterReport?.failuresTolerated)), ("pause", .boolean(reports.contains(where: \.isFailoverPaused))),
-            ("members", .list(memberIDs.map { .object(memberJSONFields($0, isForOperator)) })),
-            ("gateways", .list((masterReport?.gateways ?? []).map { $0.json(isForOperator: isForOperator) })),
-        ])
+        let overview: ClusterOverview = overview
+        return .object(
+            [
+                ("scope", .text(clusterName)), ("told_by", .number(localReport.id)), ("level", .text(verdict.level.rawValue)),
+                ("verdict", .text(verdict.explanation)),
+                ("failures_tolerated", .number(masterReport?.failuresTolerated)), ("pause", .boolean(reports.contains(where: \.isFailoverPaused))),
+                ("members", .list(memberIDs.map { .object(memberJSONFields($0, isForOperator) + siteFields(overview.member($0))) })),
+                ("gateways", .list((masterReport?.gateways ?? []).map { $0.json(isForOperator: isForOperator) })),
+            ] + overview.adviceFields)
+    }
+
+    private func siteFields(_ member: ClusterOverview.Member?) -> [(String, JSONValueTree)] {
+        [("site", .text(member?.site)), ("non_voter", .boolean(member?.isNonVoter ?? false))]
     }
 
     private func memberJSONFields(_ id: Int, _ isForOperator: Bool) -> [(String, JSONValueTree)] {

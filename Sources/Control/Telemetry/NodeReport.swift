@@ -57,6 +57,9 @@ package struct NodeReport: Equatable, Sendable {
 
     /// On a master, the gateways that it has admitted.
     package var gateways: [GatewayStatus] = []
+    /// On a master, the number of nodes that store a commit before it is acknowledged.
+    package var requiredCopies: Int?
+    package var settings: SettingsSummary?
 
     package init() {}
 
@@ -75,7 +78,7 @@ package struct NodeReport: Equatable, Sendable {
 }
 
 /// The wire format has four rows: strings, flags, numbers and optional numbers. New fields must be appended to the end of their row.
-/// Each gateway has a further row, which begins with the word `gateway`.
+/// Each gateway has a further row, which begins with the word `gateway`. The rows of `SettingsSummary` follow.
 extension NodeReport {
     private var roleName: String {
         get { role?.rawValue ?? "" }
@@ -100,7 +103,7 @@ extension NodeReport {
     }
     private static var numberKeyPaths: [WritableKeyPath<Self, Int>] { [\.id, \.epoch, \.clientCount, \.databaseUnresponsiveMs] }
     private static var optionalNumberKeyPaths: [WritableKeyPath<Self, Int?>] {
-        [\.lagMs, \.lagBytes, \.failuresTolerated, \.diskFreeBytes, \.diskSizeBytes, \.startedAtUnixMs]
+        [\.lagMs, \.lagBytes, \.failuresTolerated, \.diskFreeBytes, \.diskSizeBytes, \.startedAtUnixMs, \.requiredCopies]
     }
 
     package var wireRows: [[String?]] {
@@ -108,7 +111,7 @@ extension NodeReport {
             Self.textKeyPaths.map { self[keyPath: $0] }, Self.flagKeyPaths.map { String(self[keyPath: $0]) },
             Self.numberKeyPaths.map { String(self[keyPath: $0]) },
             Self.optionalNumberKeyPaths.map { self[keyPath: $0].map { String($0) } },
-        ] + gateways.map { ["gateway"] + $0.row }
+        ] + gateways.map { ["gateway"] + $0.row } + (settings?.rows ?? [])
     }
 
     package init?(rows: [[String?]]) {
@@ -117,6 +120,7 @@ extension NodeReport {
         for (member, text) in zip(Self.flagKeyPaths, rows[1]) { self[keyPath: member] = text == "true" }
         for (member, text) in zip(Self.numberKeyPaths, rows[2]) { self[keyPath: member] = text.flatMap { Int($0) } ?? 0 }
         for (member, text) in zip(Self.optionalNumberKeyPaths, rows[3]) { self[keyPath: member] = text.flatMap { Int($0) } }
+        settings = SettingsSummary(rows: rows[4...])
         gateways = rows[4...].filter { $0.first == "gateway" }.compactMap { GatewayStatus(row: Array($0.dropFirst())) }
     }
 }

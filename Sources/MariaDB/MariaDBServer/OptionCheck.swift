@@ -9,9 +9,11 @@ package enum OptionCheck {
     /// Returns the errors that mariadbd reports for unknown options and invalid values. The call blocks.
     ///
     /// - Parameter program: the configured mariadbd, or nil to search the standard directories.
+    /// - Parameter fullNames: the names that must be those of options, although mariadbd accepts abbreviations too.
     /// - Throws: if mariadbd is missing or cannot be run.
-    package static func errors(in settings: [ServerSetting], program: String?) throws(MariaDBServerError) -> [String] {
-        try help(ServerSetting.arguments(for: settings), secretsOf: settings, program: program).errors
+    package static func errors(in settings: [ServerSetting], program: String?, fullNames: [String] = []) throws(MariaDBServerError) -> [String] {
+        let (values, errors) = try help(ServerSetting.arguments(for: settings), secretsOf: settings, program: program)
+        return errors.isEmpty ? fullNames.filter { values[$0] == nil }.map { "\($0) is not the full name of an option" } : errors
     }
 
     /// Returns the value of each option with which a node would start its database.

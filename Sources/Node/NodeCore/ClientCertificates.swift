@@ -1,5 +1,6 @@
 import ClusterModel
 import DataDirectory
+import EventLoop
 import Glibc
 package import NodeConfig
 import SystemIO
@@ -41,6 +42,26 @@ package enum ClientCertificates {
         return clients
     }
 
+    /// Loads the configuration, and makes `encryption` use it.
+    static func install(_ settings: TLSSettings, in folder: String, address: String, into encryption: Encryption) throws(Problem) -> ClientTLS? {
+        let clients: ClientTLS? = try load(settings, in: folder, address: address)
+        do throws(TransportError) { try encryption.setClientTLS(clients) } catch {
+            throw Problem(description: "TLS for clients can't be set up: \(error); see the settings below \"tls\"")
+        }
+        return clients
+    }
+
+    /// Returns the reason why a node could not use the settings, or nil if it could.
+    package static func problem(with settings: TLSSettings, in folder: String, address: String) -> String? {
+        do throws(Problem) { _ = try install(settings, in: folder, address: address, into: Encryption(nil, isRequired: true)) } catch {
+            return error.description
+        }
+        return nil
+    }
+
+    /// Without this file, the next load generates another key and certificate.
+    package static func generatedCertificatePath(in folder: String) -> String { "\(folder)/\(generatedCertificateFile)" }
+
     private static func read(_ path: String, _ setting: String) throws(Problem) -> [UInt8] {
         do throws(SystemError) {
             if let bytes = try FileIO.readAll(path, bytesMax: fileBytesMax) { return bytes }
@@ -57,7 +78,7 @@ package enum ClientCertificates {
 
     /// Returns the generated certificate. It is stored so that clients can keep trusting it, and regenerated if either file is missing.
     private static func loadOrGenerateIdentity(in folder: String, _ address: String) throws(Problem) -> TLSIdentity {
-        let certificate = "\(folder)/\(generatedCertificateFile)"
+        let certificate = generatedCertificatePath(in: folder)
         let key = "\(folder)/\(generatedKeyFile)"
         do {
             if let kept = try TextFile.read(key), let shown = try TextFile.read(certificate) {

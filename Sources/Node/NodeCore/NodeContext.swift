@@ -31,6 +31,12 @@ package import Telemetry
     /// The MariaDB settings that must be equal on all nodes. Empty until the database has started for the first time.
     package var clusterWideServerSettings: [String: String] = [:]
     package var counters = NodeCounters()
+    package var clusterConfiguration: ClusterConfiguration = ClusterConfiguration() { didSet { summarizeConfiguration() } }
+    /// Two nodes with the same fingerprint have the same `clusterConfiguration`.
+    package private(set) var configurationFingerprint: String = ""
+    /// Whether this process has compared its configuration with a master's, or has tried to.
+    package var hasComparedConfiguration: Bool = false
+    package private(set) var sites: SiteMap = SiteMap()
     /// The certificate chain presented to clients, as PEM. Nil until it is loaded.
     private var certificateChainPEM: [UInt8]?
     private var lastCertificateWarning: String?
@@ -45,7 +51,19 @@ package import Telemetry
         database = LocalDatabase(loop, settings, directory: directory.path)
         replicationLog = ReplicationLog(loop, directory, database, settings.replication, log: log)
         encryption = Encryption(settings.cluster.secrets, isRequired: settings.tls.nodeEncryption == .require)
+        summarizeConfiguration()
     }
+
+    private func summarizeConfiguration() {
+        let values: [String: String] = clusterConfiguration.values
+        configurationFingerprint = Digests.hex(Array(Digests.sha256(Array(clusterConfiguration.text.utf8)).prefix(12)))
+        sites = SiteMap(
+            Dictionary(values.compactMap { key, site in NodeEntry.site.node(in: key).map { ($0, site) } }) { first, _ in first },
+            defaultSite: NodeSettings.defaultSite, nonVoters: Set(values.keys.compactMap(NodeEntry.nonVoter.node(in:))),
+            preferredSite: settings.failover.preferredSite)
+    }
+
+    package func isInOwnSite(_ node: NodeID) -> Bool { sites.site(of: node) == settings.site }
 
     /// The node's ID, or a placeholder until the master assigns one.
     package var id: NodeID { directory.state.id ?? settings.id ?? .unassigned }
@@ -116,17 +134,17 @@ package import Telemetry
         settings.reload(from: new)
         replicationLog.settings = settings.replication
         probe.silentAfterMs = new.failover.activeDatabaseTimeoutMs
+        summarizeConfiguration()
         guard settings.cluster != before else { return }
         encryption.setSecrets(settings.cluster.secrets, isRequired: settings.tls.nodeEncryption == .require)
-        log.logAndAudit("the cluster's secret was changed", ["former": settings.cluster.formerSecretFile == nil ? "refused" : "accepted, too"])
+        guard settings.cluster.secret != before.secret || settings.cluster.formerSecretFile != before.formerSecretFile else { return }
+        let acceptsFormer: Bool = settings.cluster.formerSecretFile != nil || !settings.cluster.acceptedSecrets.isEmpty
+        log.logAndAudit("the cluster's secret was changed", ["former": acceptsFormer ? "accepted, too" : "refused"])
     }
 
     /// Loads the certificate for new client connections. If the new certificate is unusable, the previous one stays in use.
     package func loadCertificates(_ settings: TLSSettings) throws(ClientCertificates.Problem) {
-        let clients = try ClientCertificates.load(settings, in: directory.path, address: advertisedAddress)
-        do throws(TransportError) { try encryption.setClientTLS(clients) } catch {
-            throw ClientCertificates.Problem(description: "TLS for clients can't be set up: \(error); see the settings below \"tls\"")
-        }
+        let clients = try ClientCertificates.install(settings, in: directory.path, address: advertisedAddress, into: encryption)
         if let former = certificateChainPEM, former != clients?.identity.certificates ?? [] {
             log.logAndAudit("the certificate was changed", ["days_left": certificateDaysLeft.map { "\($0)" } ?? "-"])
         }
@@ -164,6 +182,9 @@ extension ClusterSettings {
     /// A node of release 0.2.0 knows only the untrimmed secrets.
     fileprivate var secrets: Encryption.Secrets? {
         let former: Secret? = formerSecretFile?.secret
-        return secret.map { Encryption.Secrets($0.bytes, former: [$0.untrimmedBytes, former?.bytes, former?.untrimmedBytes].compactMap(\.self)) }
+        return secret.map {
+            let others: [[UInt8]] = [$0.untrimmedBytes, former?.bytes, former?.untrimmedBytes].compactMap(\.self)
+            return Encryption.Secrets($0.bytes, former: others + acceptedSecrets.map(\.bytes))
+        }
     }
 }

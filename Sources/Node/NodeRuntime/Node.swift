@@ -3,6 +3,7 @@ import AdminService
 import Authentication
 import Backup
 import BackupMachine
+import ClusterConfig
 import ClusterModel
 import Consensus
 import ConsistencyCheck
@@ -36,6 +37,7 @@ import TableChecksums
     let context: NodeContext
     weak var process: (any NodeProcess)?
     private let threads: ClientThreads
+    private let startConfiguration: StartConfiguration
     private var onStopped: (@LoopActor () -> Void)?
     private var isFinishing = false
 
@@ -49,7 +51,11 @@ import TableChecksums
     private lazy var leaderSearch: LeaderSearch = LeaderSearch(self, members)
     private lazy var gateways: GatewayService = GatewayService(self, database) { [unowned self] in reporter.isFirstStartPending }
     private lazy var unhealthyHandover: UnhealthyMasterHandover = UnhealthyMasterHandover(self, changes)
-    private lazy var admin: ClusterAdmin = ClusterAdmin(self, database, changes, reporter, gateways)
+    private lazy var siteHandover: PreferredSiteHandover = PreferredSiteHandover(self, changes)
+    private(set) lazy var configuration: ConfigurationKeeper = ConfigurationKeeper(context, startConfiguration) { [unowned self] in apply($0) }
+    private lazy var configurationSync: ConfigurationSync = ConfigurationSync(self, configuration)
+    private(set) lazy var repositoryTester: RepositoryTester = RepositoryTester(context)
+    private lazy var admin: ClusterAdmin = ClusterAdmin(self, database, changes, reporter, gateways, configurationSync)
     private(set) lazy var importKeeper: ImportKeeper = ImportKeeper(
         context, duty: { [unowned self] in database.settingsDuty }, mysqlAddress: { [unowned self] in reporter.reachableMySQLAddress },
         changed: { [unowned self] in
@@ -76,10 +82,11 @@ import TableChecksums
     private(set) lazy var splitResponder: SplitResponder = SplitResponder(splitParty)
 
     init(
-        _ loop: EventLoop, _ threads: ClientThreads, _ settings: NodeSettings, _ directory: NodeDirectory, address: String, log: NodeLog
+        _ loop: EventLoop, _ threads: ClientThreads, _ start: StartConfiguration, _ directory: NodeDirectory, address: String, log: NodeLog
     ) throws(MembershipFileError) {
         self.threads = threads
-        context = try NodeContext(loop, settings, directory, address: address, log: log)
+        startConfiguration = start
+        context = try NodeContext(loop, start.settings, directory, address: address, log: log)
         context.probe.onChecked = { [unowned self] in unhealthyHandover.handOverIfUnhealthy() }
         scheduleTick()
     }
@@ -89,24 +96,27 @@ import TableChecksums
     func start(in process: any NodeProcess) {
         self.process = process
         monitor.startMonitoring()
+        configuration.reportStart()
         roleController.start()
-        scheduleSplitCheck()
+        scheduleFastTick()
     }
 
-    private func scheduleSplitCheck() {
+    private func scheduleFastTick() {
         context.loop.after(milliseconds: min(Self.tickMs, elections.electionTimeoutMs) / 5) { [self] in
             guard !context.isStopping else { return }
             splitResponder.tick()
             splitClaimant.tick()
-            scheduleSplitCheck()
+            configurationSync.tick()
+            scheduleFastTick()
         }
     }
 
     func fail(_ reason: String) { process?.fail(reason) }
 
     /// Applies the settings that can change while the node runs.
-    func reload(_ new: NodeSettings) {
+    private func apply(_ new: NodeSettings) {
         context.reload(new)
+        if backup.retireIfOutdated() { backup = BackupService(context, delegate: self) }
         clients.reloadSettings()
         database.renewClientConnections()
     }
@@ -124,6 +134,7 @@ import TableChecksums
             verifySchedule.tick(slaves: database.settingsDuty == .master ? roles.current.master?.slaves.profiles : nil)
             if !clients.sharedState.replicas.sortedByServerID.isEmpty { context.replicationLog.recordBinlogUse() }
             leaderSearch.tick()
+            siteHandover.tick()
             context.warnIfCertificateExpires()
             context.log.flushSuppressedLines()
             scheduleTick()

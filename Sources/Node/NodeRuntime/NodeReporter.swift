@@ -107,7 +107,7 @@ import Telemetry
         let identity = [
             StatusField("node", context.id.rawValue), StatusField("role", value: .role(roles.reportedRole)),
             StatusField("epoch", elections.epoch.rawValue), StatusField("cluster", settings.cluster.name),
-            StatusField("address", context.advertisedAddress),
+            StatusField("address", context.advertisedAddress), StatusField("site", settings.site),
             StatusField("mysql", mysqlAddress?.description ?? "off"), StatusField("http", httpAddress?.description ?? "off"),
             StatusField("master", roles.masterDescription), StatusField("version", DDBVersion.text), StatusField("commit", buildCommit),
             StatusField("protocol", ProtocolVersion.newestSupported.number),
@@ -276,11 +276,13 @@ extension NodeReporter: MonitoredNode {
             report.progressText = refusal.messageText
         }
         report.gateways = gateways.statuses
+        report.settings = node.configuration.summary
         report.isFailoverPaused = isFailoverPaused
         report.hasAutomaticFailover = isAutoFailoverActive
         report.isInContactWithMaster = roles.leaderLink?.hasRecentHeartbeat ?? false
         if let master = roles.current.master, let redundancy {
             report.linkedNodeIDs = redundancy.reachableNodes.map { "\($0.id)" }.joined(separator: " ")
+            report.requiredCopies = master.commitGate.requiredCopies
             report.writeQuota = master.throttle.quota
             report.failoverEstimateMs = master.throttle.failoverEstimateMs
             report.failuresTolerated =

@@ -15,6 +15,8 @@ import Snapshots
     func becameReady()
     /// Ends the process with an error.
     func fail(_ reason: String)
+    /// Restarts the process with the cluster's former values, if this start has tried new ones. Returns true if it does.
+    func retryStart(after reason: String) -> Bool
     func shutDown()
     func restart() throws(ReplyError)
     /// Reads the configuration file again.
@@ -35,6 +37,8 @@ import Snapshots
     var snapshots: SnapshotServer { get }
     var verifier: Verifier { get }
     var backup: BackupService { get }
+    var repositoryTester: RepositoryTester { get }
+    var configuration: ConfigurationKeeper { get }
     var importKeeper: ImportKeeper { get }
     var splitParty: SplitParty { get }
     var splitClaimant: SplitClaimant { get }

@@ -23,6 +23,13 @@ package struct BackupSettings: Sendable, Equatable {
 
     package init() {}
 
+    /// Whether both settings reach the same repository in the same way.
+    package func hasSameAccess(as other: BackupSettings) -> Bool {
+        var aligned: BackupSettings = other
+        (aligned.schedule, aligned.keep, aligned.verifySchedule) = (schedule, keep, verifySchedule)
+        return aligned == self
+    }
+
     /// Returns nil for `off` and for an invalid interval.
     package static func milliseconds(in interval: String) -> Int? {
         guard let unit = interval.last.flatMap({ ["s": 1, "m": 60, "h": 3600, "d": 86_400][$0] }), let count = Int(interval.dropLast()),

@@ -8,6 +8,8 @@ package struct CommandLineFlags: Sendable, Equatable {
     package var httpListenAddress: String?
     package var dataDirectory: String?
     package var nodeID: String?
+    package var site: String?
+    package var votes: String?
     package var logLevel: String?
     package var logFormat: String?
 

@@ -16,6 +16,9 @@ package struct NodeSettings: Sendable, Equatable {
     package var listenAddress: NodeAddress?
     /// The address announced to clients and other nodes. Nil means `listenAddress`. Required if that is a wildcard address.
     package var advertisedAddress: NodeAddress?
+    /// The name of the place whose nodes can fail together.
+    package var site: String = NodeSettings.defaultSite
+    package static let defaultSite: String = "default"
     package var mysql = MySQLSettings()
     package var http = HTTPSettings()
     /// The master's address. Required for a slave or witness, and nil for a master.
@@ -155,6 +158,11 @@ package struct ClusterSettings: Sendable, Equatable {
     package var secretFile: String?
     /// The previous secret, which other nodes may still use during rotation.
     package var formerSecretFile: SecretInFile?
+    /// The other secrets that are valid during `ddbnode rotate secret`.
+    package var acceptedSecrets: [Secret] = []
+
+    /// Whether other clusters of this user may have the same secret file.
+    package var usesSharedSecretFile: Bool { secretFile != nil && secretFile == SharedSecretFile.path }
 }
 
 /// Settings for the role `gateway`.
@@ -328,6 +336,10 @@ package struct FailoverSettings: Sendable, Equatable {
     package var mayLoseWrites = false
     /// The time that a master's database may be unresponsive. 0 disables the timeout.
     package var databaseTimeoutMs = 5000
+    /// False for a slave that commits and elections do without.
+    package var votes: Bool = true
+    package var preferredSite: String?
+    package var preferredSiteWaitMs: Int = 60_000
 
     /// `databaseTimeoutMs`, or nil if the timeout is disabled.
     package var activeDatabaseTimeoutMs: Int? { databaseTimeoutMs > 0 ? databaseTimeoutMs : nil }

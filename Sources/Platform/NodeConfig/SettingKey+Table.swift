@@ -8,6 +8,8 @@ extension SettingKey {
     private static let listenAddressFormat = ValueFormat.address(explanation: "host:port (port 0: any free one)", port: 0...)
     private static let connectAddressFormat = ValueFormat.address(explanation: "host:port", port: 1...)
 
+    private static let siteFormat: ValueFormat<String> = .text("1 to 64 letters, digits, _, . or -", where: isClusterName)
+
     private static let nodeKeys = [
         SettingKey(
             "role", \.role, .enumCase, flag: FlagBinding("--role", \.role), fallback: "none: required without `peers` or `ddbnode init`",
@@ -23,6 +25,9 @@ extension SettingKey {
         SettingKey(
             "advertise", \.advertisedAddress, connectAddressFormat.optional(), fallback: "the value of `listen`",
             "The address that other nodes connect to. It is required if `listen` is 0.0.0.0 or [::]."),
+        SettingKey(
+            "site", \.site, siteFormat, reloadable: true, flag: FlagBinding("--site", \.site),
+            "The [site](Sites.md) of this node, such as a data center or an availability zone."),
         SettingKey(
             "mysql.listen", \.mysql.listenMode, .listenMode, flag: FlagBinding("--mysql-listen", \.mysqlListenAddress),
             fallback: "127.0.0.1, at the node's port + 100",
@@ -266,6 +271,15 @@ extension SettingKey {
         SettingKey(
             "failover.databaseTimeoutMs", \.failover.databaseTimeoutMs, .integer(0...600_000), reloadable: true,
             "A master hands over to a slave when its database does not answer a trivial query for this long; 0 disables the check."),
+        SettingKey(
+            "failover.votes", \.failover.votes, .boolean, reloadable: true, flag: FlagBinding("--no-vote", \.votes, isSwitch: true),
+            "Whether this slave votes. Commits never wait for a [slave without a vote](Sites.md#slaves-without-a-vote), and it is never elected."),
+        SettingKey(
+            "failover.preferredSite", \.failover.preferredSite, siteFormat.optional(), reloadable: true,
+            "The site in which the master should be. A master elsewhere hands over to a voter there."),
+        SettingKey(
+            "failover.preferredSiteWaitMs", \.failover.preferredSiteWaitMs, .integer(1000...dayMs), reloadable: true,
+            "How long that voter must have been healthy and current. The time doubles with each repeated handover."),
     ]
 
     private static let operationsKeys = [
@@ -304,39 +318,45 @@ extension SettingKey {
     private static let backupKeys: [SettingKey] = [
         SettingKey(
             "backup.repository", \.backup.repository,
-            ValueFormat.text("an absolute path, or s3://bucket/prefix", where: BackupSettings.isRepository).optional(),
+            ValueFormat.text("an absolute path, or s3://bucket/prefix", where: BackupSettings.isRepository).optional(), reloadable: true,
             "The [repository](Backup.md) for base backups and the archive of transactions. All nodes must reach the same one."),
         SettingKey(
-            "backup.keyFile", \.backup.keyFile, ValueFormat.path.optional(),
+            "backup.keyFile", \.backup.keyFile, ValueFormat.path.optional(), reloadable: true,
             "A file with the key that encrypts the repository, which other users cannot read."),
-        SettingKey("backup.schedule", \.backup.schedule, .interval, "The interval between base backups."),
-        SettingKey("backup.keep", \.backup.keep, .interval, "How far back every moment stays restorable. With `off`, nothing is deleted."),
-        SettingKey("backup.verifySchedule", \.backup.verifySchedule, .interval, "The interval between restore drills."),
+        SettingKey("backup.schedule", \.backup.schedule, .interval, reloadable: true, "The interval between base backups."),
+        SettingKey(
+            "backup.keep", \.backup.keep, .interval, reloadable: true, "How far back every moment stays restorable. With `off`, nothing is deleted."),
+        SettingKey("backup.verifySchedule", \.backup.verifySchedule, .interval, reloadable: true, "The interval between restore drills."),
         SettingKey(
             "backup.endpoint", \.backup.endpoint, ValueFormat.text("an http or https URL", where: BackupSettings.isEndpoint).optional(),
+            reloadable: true,
             fallback: "`AWS_ENDPOINT_URL`, else Amazon S3", "The address of an S3-compatible store."),
         SettingKey(
-            "backup.region", \.backup.region, ValueFormat.text("a region's name", where: isClusterName).optional(),
+            "backup.region", \.backup.region, ValueFormat.text("a region's name", where: isClusterName).optional(), reloadable: true,
             fallback: "`AWS_REGION`, else us-east-1", "The store's region."),
         SettingKey(
-            "backup.accessKeyId", \.backup.accessKeyID, ValueFormat.text("a key's ID", where: isHost).optional(), fallback: "`AWS_ACCESS_KEY_ID`",
+            "backup.accessKeyId", \.backup.accessKeyID, ValueFormat.text("a key's ID", where: isHost).optional(), reloadable: true,
+            fallback: "`AWS_ACCESS_KEY_ID`",
             "The ID of the store's access key."),
         SettingKey(
-            "backup.secretKeyFile", \.backup.secretKeyFile, ValueFormat.path.optional(), fallback: "the value of `AWS_SECRET_ACCESS_KEY`",
+            "backup.secretKeyFile", \.backup.secretKeyFile, ValueFormat.path.optional(), reloadable: true,
+            fallback: "the value of `AWS_SECRET_ACCESS_KEY`",
             "A file with the store's secret key, which other users cannot read."),
         SettingKey(
-            "backup.caFile", \.backup.caFile, ValueFormat.path.optional(), fallback: "`AWS_CA_BUNDLE`, `CURL_CA_BUNDLE` or `SSL_CERT_FILE`",
+            "backup.caFile", \.backup.caFile, ValueFormat.path.optional(), reloadable: true,
+            fallback: "`AWS_CA_BUNDLE`, `CURL_CA_BUNDLE` or `SSL_CERT_FILE`",
             "A PEM file with the private CA of the store's certificate."),
         SettingKey(
-            "backup.addressing", \.backup.addressing, .enumCase,
+            "backup.addressing", \.backup.addressing, .enumCase, reloadable: true,
             "Whether the path or the host name has the bucket. `auto` takes the host name only for Amazon S3."),
         SettingKey(
             "backup.serverSideEncryption", \.backup.serverSideEncryption,
             ValueFormat.text("\"AES256\", \"aws:kms\" or \"aws:kms:dsse\"") { ["AES256", "aws:kms", "aws:kms:dsse"].contains($0) }.optional(),
+            reloadable: true,
             "The encryption that each upload asks of the store."),
         SettingKey(
             "backup.kmsKeyId", \.backup.kmsKeyID,
-            ValueFormat.text("a key's ID, alias or ARN") { $0.wholeMatch(of: /[A-Za-z0-9_:\/.-]{1,2048}/) != nil }.optional(),
+            ValueFormat.text("a key's ID, alias or ARN") { $0.wholeMatch(of: /[A-Za-z0-9_:\/.-]{1,2048}/) != nil }.optional(), reloadable: true,
             "The KMS key for that encryption. It implies `aws:kms`."),
     ]
 

@@ -22,12 +22,20 @@ package struct SettingKey: Sendable {
     let hasEqualValue: @Sendable (NodeSettings, NodeSettings) -> Bool
     let copyValue: @Sendable (NodeSettings, inout NodeSettings) -> Void
 
+    package static let optionsPath: String = "database.options"
+    private static let keysByPath: [String: SettingKey] = Dictionary(uniqueKeysWithValues: all.map { ($0.path, $0) })
+
+    static func named(_ path: String) -> SettingKey? { keysByPath[path] }
+
     /// A flag's name and the property of `CommandLineFlags` that holds its value.
     struct FlagBinding: Sendable {
         let name: String
         let valueKeyPath: any KeyPath<CommandLineFlags, String?> & Sendable
+        /// Whether the flag takes no value. Its text is then `true` or `false`.
+        let isSwitch: Bool
 
-        init(_ name: String, _ text: any KeyPath<CommandLineFlags, String?> & Sendable) {
+        init(_ name: String, _ text: any KeyPath<CommandLineFlags, String?> & Sendable, isSwitch: Bool = false) {
+            self.isSwitch = isSwitch
             self.name = name
             self.valueKeyPath = text
         }
@@ -79,7 +87,10 @@ extension NodeSettings {
     }
 
     /// Applies the reloadable settings of `new`.
-    package mutating func reload(from new: NodeSettings) { for key in SettingKey.all where key.isReloadable { key.copyValue(new, &self) } }
+    package mutating func reload(from new: NodeSettings) {
+        for key in SettingKey.all where key.isReloadable { key.copyValue(new, &self) }
+        cluster.acceptedSecrets = new.cluster.acceptedSecrets
+    }
 
     /// The keys that should have one value on all nodes. Their values are numbers, booleans or texts.
     package static let sharedKeys: [String] = [
@@ -87,11 +98,16 @@ extension NodeSettings {
         "replication.peerTimeoutMs", "failover.electionTimeoutMs", "failover.mayLoseWrites", "outcomes.keepMs", "backup.repository", "backup.keyFile",
         "backup.schedule", "backup.keep", "backup.verifySchedule", "backup.endpoint", "backup.region", "backup.accessKeyId", "backup.secretKeyFile",
         "backup.caFile", "backup.addressing", "backup.serverSideEncryption", "backup.kmsKeyId", "verify.schedule", "verify.loadPercent",
+        "failover.preferredSite",
     ]
 
     /// The shared keys that differ from their defaults, each with its value as JSON.
-    package var sharedSettingsJSON: [String: String] {
-        let changed = SettingKey.all.filter { Self.sharedKeys.contains($0.path) && !$0.hasEqualValue(self, NodeSettings()) }
+    package var sharedSettingsJSON: [String: String] { sharedSettingsJSON(and: []) }
+
+    /// - Parameter further: more keys to include, as far as a cluster may set them.
+    package func sharedSettingsJSON(and further: [String]) -> [String: String] {
+        let keys: [String] = Self.sharedKeys + further.filter(ClusterKeys.isSettable)
+        let changed = SettingKey.all.filter { keys.contains($0.path) && !$0.hasEqualValue(self, NodeSettings()) }
         return Dictionary(
             uniqueKeysWithValues: changed.map { key in
                 let text = key.displayValue(self)

@@ -112,6 +112,7 @@ extension SettingsDraft {
 
     /// A witness runs no SQL, so it needs neither a database nor accounts.
     private mutating func checkWitness() {
+        if !settings.failover.votes { recordError("failover.votes", "a witness does nothing but vote: take this out") }
         for key in SettingKey.all.map(\.path) where key.hasPrefix("database.") && isSpecified(key) {
             recordError(key, "is for nodes with data; a witness has no database: take this out")
         }

@@ -1,3 +1,5 @@
+import ClusterModel
+
 /// Settings that are being loaded, with the origin of each value and the errors found so far.
 struct SettingsDraft {
     /// The source of a key's value.
@@ -5,6 +7,17 @@ struct SettingsDraft {
         case file(TextLocation)
         /// A flag or an environment variable.
         case flag(String)
+        case defaults(TextLocation)
+        case cluster
+
+        var layer: SettingOrigin {
+            switch self {
+            case .file: .file
+            case .flag(let name): name.hasPrefix("--") ? .flag : .environment
+            case .defaults: .defaults
+            case .cluster: .cluster
+            }
+        }
     }
 
     let filePath: String?
@@ -12,12 +25,16 @@ struct SettingsDraft {
     private(set) var problems: [Problem] = []
     private var origins: [String: Origin] = [:]
     private var invalidKeys: Set<String> = []
+    /// The values in the file's section `defaults`.
+    private var defaults: [String: JSONValue] = [:]
     /// False if the file could not be parsed completely, in which case missing settings cannot be reported.
     private(set) var isFullyParsed = true
 
     init(source: String?) { self.filePath = source }
 
-    /// Whether the file or a flag sets `path`, even to an invalid value.
+    var layers: [String: SettingOrigin] { origins.mapValues(\.layer) }
+
+    /// Whether any layer sets `path`, even to an invalid value.
     func isSpecified(_ path: String) -> Bool { origins[path] != nil }
 
     /// Whether no error has been recorded for `path`. True for a key that keeps its default.
@@ -33,9 +50,9 @@ struct SettingsDraft {
 
     private func makeProblem(_ path: String, _ message: String) -> Problem {
         switch origins[path] {
-        case .file(let place): Problem(source: filePath, place: place, key: path, message: message)
+        case .file(let place), .defaults(let place): Problem(source: filePath, place: place, key: path, message: message)
         case .flag(let name): Problem(key: name, message: message)
-        case nil: Problem(key: path, message: message)
+        case .cluster, nil: Problem(key: path, message: message)
         }
     }
 
@@ -57,32 +74,37 @@ extension SettingsDraft {
         guard case .object(let members) = document.content else {
             return recordFileError("must be a JSON object, is \(document.content.displayText)")
         }
-        for member in members { apply(member) }
+        for member in members where member.name != "defaults" { apply(member, isDefault: false) }
+        for member in members where member.name == "defaults" { for inner in section(member) { apply(inner, isDefault: true) } }
     }
 
-    private mutating func apply(_ member: JSONMember) {
-        guard Self.sectionNames.contains(member.name) else { return apply(member, path: member.name, isTop: true) }
+    private mutating func apply(_ member: JSONMember, isDefault: Bool) {
+        guard Self.sectionNames.contains(member.name) else { return apply(member, path: member.name, isTop: true, isDefault: isDefault) }
+        for inner in section(member) { apply(inner, path: "\(member.name).\(inner.name)", isTop: false, isDefault: isDefault) }
+    }
+
+    private mutating func section(_ member: JSONMember) -> [JSONMember] {
         switch member.value.content {
-        case .null:
-            return
-        case .object(let members):
-            for inner in members { apply(inner, path: "\(member.name).\(inner.name)", isTop: false) }
+        case .null: return []
+        case .object(let members): return members
         case .bool, .number, .string, .array:
             isFullyParsed = false
             let message = "must be an object, is \(member.value.content.displayText)"
             problems.append(Problem(source: filePath, place: member.value.location, key: member.name, message: message))
+            return []
         }
     }
 
-    private mutating func apply(_ member: JSONMember, path: String, isTop: Bool) {
-        guard let key = Self.keysByPath[path], isTop != path.contains(".") else {
+    private mutating func apply(_ member: JSONMember, path: String, isTop: Bool, isDefault: Bool) {
+        guard let key = SettingKey.named(path), isTop != path.contains(".") else {
             problems.append(
                 Problem(source: filePath, place: member.location, key: printableKey(path), message: unknownKeyMessage(path, isTop: isTop)))
             return
         }
         guard !member.value.content.isNull else { return }
-        origins[path] = .file(member.value.location)
-        for fault in key.decode(member.value, &settings) {
+        var unused: NodeSettings = NodeSettings()
+        if isDefault { defaults[path] = member.value } else { origins[path] = .file(member.value.location) }
+        for fault in isDefault ? key.decode(member.value, &unused) : key.decode(member.value, &settings) {
             invalidKeys.insert(path)
             let name = ([path] + (fault.memberName.map { [printableKey($0)] } ?? [])).joined(separator: ".")
             problems.append(Problem(source: filePath, place: fault.location, key: name, message: fault.message))
@@ -90,7 +112,7 @@ extension SettingsDraft {
     }
 
     private func unknownKeyMessage(_ path: String, isTop: Bool) -> String {
-        if isTop, Self.keysByPath[path] != nil { return "unknown key; a dot stands for a section: {\"limits\": {\"idleMs\": 0}}" }
+        if isTop, SettingKey.named(path) != nil { return "unknown key; a dot stands for a section: {\"limits\": {\"idleMs\": 0}}" }
         // Computing a suggestion is slow, so skip it for errors that will not be listed.
         let near =
             problems.count < ConfigProblems.listedProblemsMax
@@ -104,7 +126,7 @@ extension SettingsDraft {
         let fileForms = Set(names.map { $0 + EnvironmentVariables.fileSuffix })
         for key in SettingKey.all where !fileForms.contains(key.variableName) {
             do throws(EnvironmentVariables.Failure) {
-                if let (name, text) = try environment.read(key.variableName) { apply(text, of: name, to: key) }
+                if let (name, text) = try environment.read(key.variableName) { apply(text, from: .flag(name), to: key) }
             } catch {
                 origins[key.path] = .flag(error.name)
                 recordError(key.path, error.message)
@@ -118,8 +140,8 @@ extension SettingsDraft {
         }
     }
 
-    private mutating func apply(_ text: String, of variable: String, to key: SettingKey) {
-        origins[key.path] = .flag(variable)
+    private mutating func apply(_ text: String, from origin: Origin, to key: SettingKey) {
+        origins[key.path] = origin
         invalidKeys.remove(key.path)
         var firstFaults: [SettingKey.ValueError] = []
         for value in EnvironmentVariables.readings(of: text) {
@@ -135,14 +157,50 @@ extension SettingsDraft {
             guard let flag = key.flag, let text = flags[keyPath: flag.valueKeyPath] else { continue }
             origins[key.path] = .flag(flag.name)
             invalidKeys.remove(key.path)
-            let content: JSONValue.Content = key.parsesFlagAsNumber && Int(text) != nil ? .number(text) : .string(text)
+            let isNumber: Bool = key.parsesFlagAsNumber && Int(text) != nil
+            let content: JSONValue.Content = flag.isSwitch ? .bool(text == "true") : isNumber ? .number(text) : .string(text)
             for fault in key.decode(JSONValue(content: content, location: TextLocation(line: 1, column: 1)), &settings) {
                 recordError(key.path, fault.message)
             }
         }
     }
 
-    private static let keysByPath = Dictionary(uniqueKeysWithValues: SettingKey.all.map { ($0.path, $0) })
+    /// Gives each key that is still unset the cluster's value, or else that of the section `defaults`.
+    mutating func applyLowerLayers(cluster: [String: String]) {
+        let repository: String? = cluster[ClusterKeys.repository]
+        let usesRepository: Bool = repository != nil && settings.backup.repository ?? repository == repository
+        for key in SettingKey.all where !isSpecified(key.path) && key.path != SettingKey.optionsPath {
+            let isAccess: Bool = ClusterKeys.backupAccess.contains(key.path)
+            let isShared: Bool = isAccess ? usesRepository : ClusterKeys.isSettable(key.path) || key.path == ClusterKeys.votes
+            if isShared, let text = cluster[key.path], settings.role != .witness || !key.path.hasPrefix("mysql.") {
+                apply(text, from: .cluster, to: key)
+            } else if let value = defaults[key.path], !isAccess || !usesRepository {
+                origins[key.path] = .defaults(value.location)
+                _ = key.decode(value, &settings)
+            }
+        }
+        if settings.role != .witness, settings.database.mode == .private { mergeOptions(cluster) }
+    }
+
+    /// Each layer overrides single options of those below it.
+    private mutating func mergeOptions(_ cluster: [String: String]) {
+        var initial: NodeSettings = NodeSettings()
+        if let value = defaults[SettingKey.optionsPath] { _ = SettingKey.named(SettingKey.optionsPath)?.decode(value, &initial) }
+        var shared: [DatabaseOption] = []
+        for (key, value) in cluster.sorted(by: <) {
+            guard let name = ClusterKeys.option(in: key) else { continue }
+            if let refusal = ClusterKeys.refusal(of: key, value: value) { problems.append(Problem(message: refusal)) }
+            shared.append(DatabaseOption(name: name, value: value))
+        }
+        let stack: [([DatabaseOption], Origin?)] = [
+            (initial.database.options, defaults[SettingKey.optionsPath].map { .defaults($0.location) }), (shared, .cluster),
+            (settings.database.options, origins[SettingKey.optionsPath]),
+        ]
+        settings.database.options = stack.reduce([]) { lower, layer in
+            lower.filter { option in !layer.0.contains { $0.plainName == option.plainName } } + layer.0
+        }
+        for (options, origin) in stack { for option in options { origins[ClusterKeys.optionPrefix + option.plainName] = origin } }
+    }
 
     private static let sectionNames = Set(SettingKey.all.compactMap { $0.path.firstIndex(of: ".").map($0.path.prefix(upTo:)).map(String.init) })
         .sorted()

@@ -67,13 +67,6 @@ extension [UInt8] {
         append(0)
     }
 
-    /// Appends `text` with a one-byte length prefix, truncating it to 255 bytes.
-    package mutating func append(shortString text: some Sequence<UInt8>) {
-        let bytes = [UInt8](text.prefix(255))
-        append(UInt8(bytes.count))
-        append(contentsOf: bytes)
-    }
-
     package mutating func append(lengthEncoded value: UInt64) {
         switch value {
         case 0..<0xfb:

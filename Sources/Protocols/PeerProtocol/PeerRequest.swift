@@ -13,6 +13,8 @@ package enum PeerRequest: Equatable, Sendable {
     case verify(VerifyRequest)
     /// An operator's dot command, which the sending node has authorized, and the operator's name for the audit log.
     case admin(line: String, operatorName: String)
+    /// The sender's copy of the cluster's configuration. The receiver merges it with its own, and responds with the result.
+    case configuration(String)
 
     /// The version changes only if the meaning of an existing request or response does.
     package static let version = 1
@@ -22,6 +24,7 @@ package enum PeerRequest: Equatable, Sendable {
         case .election(let request): request.fields
         case .kill(let request): request.fields
         case .processes: ["processes"]
+        case .configuration(let text): ["configuration", text]
         case .admin(let line, let name): ["admin", line, name]
         case .monitoring(let request): request.fields
         case .verify(let request): request.wireFields
@@ -35,6 +38,7 @@ package enum PeerRequest: Equatable, Sendable {
             case "vote", "timeout-now", "hands-over", "leads", "members", "standing", "record", "claim": ElectionRequest(fields).map { .election($0) }
             case "kill": SessionKill(fields).map { .kill($0) }
             case "processes": .processes
+            case "configuration" where fields.count == 2: .configuration(fields[1] ?? "")
             case "admin" where fields.count == 3: .admin(line: fields[1] ?? "", operatorName: fields[2] ?? "")
             case "report", "samples", "events", "digests", "sessions", "pause", "resume", "incident", "acknowledge":
                 MonitoringRequest(fields).map { .monitoring($0) }

@@ -30,7 +30,8 @@ package struct CommandHelp: Equatable, Sendable {
         CommandHelp(".outcome <id>", "Shows the outcome of the transaction with this ID."),
         CommandHelp(".remove <node>", "Permanently removes the node with this ID from the cluster."),
         CommandHelp(".switchover [<node>]", "Makes the given node, or the most advanced one, master without losing writes."),
-        CommandHelp(".promote [force]", "Makes this node master after the master has failed; only force can lose acknowledged writes."),
+        CommandHelp(
+            ".promote [force|site-lost]", "Makes this node master after the master has failed; only with a word can it lose acknowledged writes."),
         CommandHelp(".rebuild", "Starts to replace this slave's database with a snapshot of another node; .status shows the progress."),
         CommandHelp(".shutdown", "Stops this node gracefully, like SIGTERM."),
         CommandHelp(".restart", "Stops this node gracefully and starts it again with the current binary and configuration."),
@@ -51,6 +52,8 @@ package struct CommandHelp: Equatable, Sendable {
             "Creates, lists or revokes this node's join tokens, or revokes a gateway's key on the master."),
         CommandHelp(".import <action> [<message>]", "Serves ddbnode import on the master; .import status needs no message."),
         CommandHelp(".backup <action> [<message>]", "Serves ddbnode backup create, restore-table and log search on the master."),
+        CommandHelp(".config <action> [<message>]", "Serves ddbnode config and backup enable; .config get shows this node's settings."),
+        CommandHelp(".rotate <action> [<message>]", "Serves ddbnode rotate; .rotate certificate renews this node's certificate."),
         CommandHelp(".reach <host:port>", "Tries to connect from this node to an address, for ddbnode join."),
         CommandHelp(".on <node> <command>", "Runs an operator's command on another member."),
         CommandHelp(".whoami", "Shows the session's account, how it authenticated, and whether it is an operator."),

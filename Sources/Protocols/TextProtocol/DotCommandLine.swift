@@ -53,6 +53,8 @@ enum DotCommandLine: Equatable {
         case ".on": parseRelayed(&words)
         case ".import": parseAction(&words, AdminCommand.importing)
         case ".backup": parseAction(&words, AdminCommand.backup)
+        case ".config": parseAction(&words, bytesMax: configMessageBytesMax, AdminCommand.config)
+        case ".rotate": parseAction(&words, AdminCommand.rotate)
         case ".whoami": words.commandIfAtEnd(.whoami)
         case ".id": words.next().flatMap { TransactionID($0) }.flatMap { words.commandIfAtEnd(.id($0)) }
         case ".outcome": words.next().flatMap { TransactionID($0) }.flatMap { words.commandIfAtEnd(.outcome($0)) }
@@ -78,6 +80,7 @@ enum DotCommandLine: Equatable {
 
     private static func parsePromote(_ words: inout ArgumentScanner) -> DotCommandLine? {
         guard let word = words.next() else { return .command(.admin(.promote(force: false))) }
+        if word == "site-lost" { return words.commandIfAtEnd(.admin(.promoteAfterSiteLoss)) }
         return word == "force" ? words.commandIfAtEnd(.admin(.promote(force: true))) : nil
     }
 
@@ -107,10 +110,13 @@ enum DotCommandLine: Equatable {
         return words.commandIfAtEnd(.admin(.redeemToken(TokenProof(tokenID: id, nonce: nonce, proof: proof))))
     }
 
-    private static func parseAction<Action: RawRepresentable<String>>(_ words: inout ArgumentScanner, _ command: (Action, String) -> AdminCommand)
-        -> DotCommandLine?
-    {
-        guard let action = words.next().flatMap(Action.init), case let message = words.next() ?? "", message.utf8.count <= 4000,
+    /// The message can hold the certificates of a store's CA.
+    private static let configMessageBytesMax: Int = 256 << 10
+
+    private static func parseAction<Action: RawRepresentable<String>>(
+        _ words: inout ArgumentScanner, bytesMax: Int = 4000, _ command: (Action, String) -> AdminCommand
+    ) -> DotCommandLine? {
+        guard let action = words.next().flatMap(Action.init), case let message = words.next() ?? "", message.utf8.count <= bytesMax,
             CommandMessage.decode(message) != nil
         else { return nil }
         return words.commandIfAtEnd(.admin(command(action, message)))

@@ -12,7 +12,7 @@ package enum Privilege {
     case operateCluster
     /// Killing another account's session, which needs CONNECTION ADMIN.
     case killOtherSessions
-    /// Starting an import or restoring a table, which needs UPDATE on the grant tables.
+    /// Starting an import, restoring a table or changing the configuration, which needs UPDATE on the grant tables.
     case importAccounts
     case read(VerifyScope)
 

@@ -44,8 +44,7 @@ package struct Repository: Sendable {
         throws(OperationFailure)
     {
         let location: String = settings.repository ?? ""
-        let store: any ObjectStore =
-            settings.isInBucket ? try S3Store(settings, onTrouble: onTrouble) : DirectoryStore(root: location)
+        let store: any ObjectStore = try makeStore(settings, onTrouble: onTrouble)
         try self.init(store, location: location, key: try settings.keyFile.map(readBackupSecret), founder: founder)
     }
 
@@ -228,7 +227,7 @@ package struct Repository: Sendable {
 
 extension ObjectStore {
     /// Asks repeatedly before it believes that an object is absent.
-    fileprivate func find(_ name: String) throws(OperationFailure) -> [UInt8]? {
+    func find(_ name: String) throws(OperationFailure) -> [UInt8]? {
         for pauseMs in [0] + recheckPausesMs {
             SystemThread.pause(milliseconds: pauseMs)
             if let object = try get(name) { return object }

@@ -50,13 +50,15 @@ package enum TextFile {
     }
 
     /// Replaces the file atomically and durably. A crash leaves the old content or the new, never a mix.
-    package static func replace(_ path: String, with text: String) throws(SystemError) {
+    package static func replace(_ path: String, with text: String) throws(SystemError) { try replace(path, withBytes: Array(text.utf8)) }
+
+    package static func replace(_ path: String, withBytes bytes: [UInt8]) throws(SystemError) {
         let new = path + ".new"
         let descriptor = open(new, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0o600)
         guard descriptor >= 0 else { throw SystemError("open \(new)") }
         do throws(SystemError) {
             defer { close(descriptor) }
-            try FileIO.write(Array(text.utf8), to: descriptor)
+            try FileIO.write(bytes, to: descriptor)
             guard fsync(descriptor) == 0 else { throw SystemError("fsync") }
         } catch {
             throw SystemError("\(error.systemCall) \(new)", error.code)

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Follows the Install page on systemd machines of a Debian release: three nodes and a gateway. usage: PACKAGE=FILE package.sh SUITE
+# Follows the Install page on systemd machines of a Debian release: three nodes, a gateway and a second site. usage: PACKAGE=FILE package.sh SUITE
 # shellcheck source=Tests/EndToEnd/Deployment/support.sh disable=SC2016
 source "$(dirname "$0")/support.sh"
 
@@ -26,15 +26,15 @@ for machine in "$work/db1" "$work/db4"; do
     write_hosts "$machine"
 done
 [ ! -e "$work/db4/usr/sbin/mariadbd" ] || fail "the gateway's package has brought MariaDB's server"
-for number in 2 3; do cp -a "$work/db1" "$work/db$number"; done
+for number in 2 3 5; do cp -a "$work/db1" "$work/db$number"; done
 # Debian's installer maps a machine's own name to loopback.
 sed -i 's/^10.77.0.1 /127.0.1.1 /' "$work/db1/etc/hosts"
 
 create_network
-mkdir "$work/share"
+mkdir "$work/share" "$work/other"
 leaders=()
 
-for number in 1 2 3 4; do
+for number in 1 2 3 4 5; do
     cgroup=$cgroups/$network-$number
     mkdir "$cgroup"
     cleanups+=("find $cgroup -depth -type d -delete")
@@ -44,7 +44,7 @@ for number in 1 2 3 4; do
         echo $BASHPID >"$cgroup/cgroup.procs"
         exec unshare --cgroup --pid --fork --mount-proc sh -c 'mount -t cgroup2 none /sys/fs/cgroup && exec "$@"' sh \
             systemd-nspawn --quiet --boot --keep-unit --register=no --resolv-conf=off --link-journal=no --machine="$network-$number" --directory="$work/db$number" \
-            --bind="$work/share:/mnt/backup" \
+            --bind="$work/share:/mnt/backup" --bind="$work/other:/backup" \
             --network-namespace-path="/run/netns/$network-$number" </dev/null >"$work/db$number.log" 2>&1
     ) &
     eventually 30 pgrep --parent $! --exact systemd-nspawn
@@ -58,8 +58,7 @@ on() { nsenter --target "${leaders[$1]}" --all env -i PATH=/usr/sbin:/usr/bin:/s
 cleanups+=("[ \$status -eq 0 ] || on 1 journalctl --no-pager --lines 20 --unit ddbnode >&2")
 sql() { on "$1" mariadb --ssl -h "db$2" -u admin "-p$(on 1 cat /etc/ddbnode/admin.password)" -Ne "$3"; }
 token_in() { grep -o 'ddb1:[^ ]*'; }
-pids() { for number in 1 2 3; do on $number systemctl show --value --property MainPID,NRestarts ddbnode; done; }
-for number in 1 2 3 4; do eventually 60 on $number systemctl is-active multi-user.target; done
+for number in 1 2 3 4 5; do eventually 60 on $number systemctl is-active multi-user.target; done
 
 say "init and join"
 token=$(on 1 ddbnode init --listen db1:7001 --memory 1G | token_in)
@@ -93,11 +92,10 @@ eventually 30 on 1 sh -c 'ddbnode history | grep "reloaded its configuration"'
 
 say "switchover, upgrade and rolling restart"
 on 3 ddbnode switchover --to db2 --yes
-before=$(pids)
 for number in 1 2 3; do expect 'ddbnode restart --rolling' on $number dpkg -i /root/next.deb; done
 expect deleted on 1 sh -c 'readlink /proc/"$(systemctl show --value --property MainPID ddbnode)"/exe'
 on 1 ddbnode restart --rolling --yes
-[ "$(pids)" = "$before" ] || fail "systemd restarted a node"
+expect success on 1 systemctl show --property Result ddbnode
 [ "$(on 1 sh -c 'readlink /proc/"$(systemctl show --value --property MainPID ddbnode)"/exe')" = /usr/bin/ddbnode ] || fail "the old program still runs"
 
 say "the watchdog ends a node that hangs"
@@ -108,30 +106,62 @@ on 3 systemctl kill --kill-who=main --signal=STOP ddbnode
 eventually 60 on 3 sh -c 'journalctl --unit ddbnode | grep "Watchdog timeout"'
 eventually 180 on 3 ddbnode status
 
-say "replacing a node"
+say "backups, a larger buffer pool, rotations, a new machine and a second site, under a writer"
+sql 1 1 'CREATE TABLE shop.log (id INT PRIMARY KEY)'
+write() { for ((id = 1; id < 50000; id++)); do [ ! -e "$work/stop" ] || break; echo "INSERT INTO shop.log VALUES ($id);"; echo $id >"$work/count"; sleep 0.05; done; }
+write | on 4 mariadb -u admin "-p$(on 1 cat /etc/ddbnode/admin.password)" >"$work/writer.log" 2>&1 &
+writer=$!
+cleanups+=("touch $work/stop")
+refused() { local output; if output=$("${@:2}" 2>&1) || [[ $output != *"$1"* ]]; then fail "this was not refused with '$1': ${*:2}"$'\n'"$output"; fi; }
+refused 'chown ddbnode:' on 1 ddbnode backup enable --repository /mnt/backup
+on 1 chown ddbnode: /mnt/backup /backup
+# Each machine has a directory of its own at this path, as if the share were not mounted.
+for number in 1 2 3; do on $number install -d -o ddbnode /mnt/local; done
+refused 'mount the same share' on 1 ddbnode backup enable --repository /mnt/local
+refused 'ddbnode backup allow' on 1 ddbnode backup enable --repository /backup
+for number in 1 2 3; do for path in /backup /missing/share; do on $number ddbnode backup allow $path; done; done
+on 1 ddbnode config set database.options.innodb_buffer_pool_size 1000T
+refused withdrawn on 1 ddbnode restart --rolling --yes
+expect 'A restart is needed' on 1 ddbnode config set database.options.innodb_buffer_pool_size 320M
+on 1 ddbnode restart --rolling --yes
+expect $((320 << 20)) sql 1 2 'SELECT @@innodb_buffer_pool_size'
+expect 'Backups are on' on 1 ddbnode backup enable --repository /backup --key-file /root/backup.key
+expect 'Backups are on' on 2 ddbnode backup enable --repository /mnt/backup
+secret=$(on 3 cat /etc/ddbnode/secret)
+expect '"not_configured":[]' on 1 ddbnode rotate secret --json --yes
+[ "$(on 3 cat /etc/ddbnode/secret)" != "$secret" ] || fail "the secret is unchanged"
+on 1 ddbnode rotate certificates --yes
+
+on 1 ddbnode remove 2 --yes
 on 2 sh -c 'systemctl stop ddbnode && rm -r /var/lib/ddbnode /etc/ddbnode'
-eventually 30 on 1 ddbnode remove 2 --yes
 on 2 ddbnode join "$(on 3 ddbnode token create | token_in)" --listen db2:7001 --memory 1G
 eventually 30 on 2 ddbnode status
+on 2 ddbnode switchover --to db2 --yes
+on 2 ddbnode backup create
+expect 'No problem' on 1 ddbnode doctor
 expect 2 sql 1 2 'INSERT INTO shop.t VALUES (2); SELECT COUNT(*) FROM shop.t'
+
+expect 'If site b is lost, writes go on' on 5 ddbnode join "$(on 3 ddbnode token create | token_in)" --listen db5:7001 --memory 1G --site b --no-vote
+on 1 ddbnode switchover --site b --yes
+on 5 ddbnode switchover --site default --yes
+on 5 ddbnode vote db5 off --yes
+eventually 30 on 5 ddbnode config diff
+touch "$work/stop"
+wait $writer || fail "the writer has seen an error"
+expect "$(<"$work/count")" sql 1 2 'SELECT COUNT(*) FROM shop.log'
 on 2 ddbnode verify /var/lib/ddbnode
 expect 2 through_gateway localhost
+on 1 ddbnode remove db5 --yes
+on 5 systemctl disable --now ddbnode
 
 say "a destroyed cluster comes back with one command a machine"
-for number in 1 2 3; do
-    on $number sh -c 'install -d -o ddbnode -g ddbnode /mnt/backup && mkdir -p /etc/systemd/system/ddbnode.service.d'
-    on $number sh -c 'printf "[Service]\nReadWritePaths=/mnt/backup\nEnvironment=DDBNODE_BACKUP_REPOSITORY=/mnt/backup\n" >/etc/systemd/system/ddbnode.service.d/first.conf'
-    on $number sh -c 'systemctl daemon-reload && systemctl restart ddbnode'
-    eventually 90 on $number ddbnode status
-done
-eventually 90 on 1 sh -c 'ddbnode status | grep "The last drill was"'
 password=$(on 1 cat /etc/ddbnode/admin.password)
 for number in 1 2 3; do
     on $number systemctl kill --signal=KILL ddbnode
     on $number sh -c 'systemctl disable --now ddbnode; rm -rf /var/lib/ddbnode /srv/ddbnode /etc/ddbnode /etc/systemd/system/ddbnode.service.d /run/systemd/system/ddbnode.service.d'
     on $number systemctl daemon-reload
 done
-token=$(on 1 ddbnode init --listen db1:7001 --memory 1G --restore --repository /mnt/backup | token_in)
+token=$(on 1 ddbnode init --listen db1:7001 --memory 1G --restore --repository /mnt/backup --key-file /root/backup.key | token_in)
 for number in 2 3; do on $number ddbnode join "$token" --listen "db$number:7001" --memory 1G; done
 on 1 sh -c "umask 077 && echo $password >/etc/ddbnode/admin.password"
 expect 2 sql 2 3 'SELECT COUNT(*) FROM shop.t'

@@ -61,13 +61,13 @@ copy_clean_root() {
     cp /etc/hosts /etc/resolv.conf "$2/etc/"
 }
 
-# Connects the namespaces $network-1 to $network-4, with the addresses 10.77.0.1 to 10.77.0.4, by a bridge in a namespace of its own.
+# Connects the namespaces $network-1 to $network-5, with the addresses 10.77.0.1 to 10.77.0.5, by a bridge in a namespace of its own.
 create_network() {
     local number
     ip netns add "$network"
     cleanups+=("ip netns delete $network")
     ip -n "$network" link add bridge up type bridge
-    for number in 1 2 3 4; do
+    for number in 1 2 3 4 5; do
         ip netns add "$network-$number"
         cleanups+=("ip netns delete $network-$number")
         ip -n "$network" link add "port$number" up master bridge type veth peer name eth0 netns "$network-$number"
@@ -77,4 +77,4 @@ create_network() {
     done
 }
 
-write_hosts() { printf '127.0.0.1 localhost\n10.77.0.1 db1\n10.77.0.2 db2\n10.77.0.3 db3\n' >"$1/etc/hosts"; }
+write_hosts() { printf '127.0.0.1 localhost\n10.77.0.1 db1\n10.77.0.2 db2\n10.77.0.3 db3\n10.77.0.5 db5\n' >"$1/etc/hosts"; }

@@ -175,7 +175,8 @@ nonisolated(unsafe) private let tlsRoom = UnsafeMutableRawBufferPointer.allocate
 // MARK: Files
 
 private func config(_ input: UnsafeRawBufferPointer) {
-    _ = NodeSettings.load(bytes: Array(input), source: "node.json", isOpenToOthers: false, flags: Flags())
+    _ = SettingsSource(file: "node.json").load(Array(input))
+    _ = ClusterConfiguration(text: String(decoding: input, as: UTF8.self)).map { SettingsSource(file: nil).load(cluster: $0.values) }
 }
 
 private func state(_ input: UnsafeRawBufferPointer) {

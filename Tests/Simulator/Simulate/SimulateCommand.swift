@@ -72,7 +72,8 @@ struct SimulateCommand {
         report(
             "\(failed) failed; \(sum.events) events, \(sum.elections) elections, \(sum.acknowledged) writes and \(sum.reads) reads answered,"
                 + " \(sum.crashes) crashes, \(sum.losses) losses on disk, \(sum.configurations) lists of members,"
-                + " \(sum.forcedSideWins) splits won and \(sum.forcedSideLosses) lost by the forced side, \(sum.relays) logs handed over")
+                + " \(sum.forcedSideWins) splits won and \(sum.forcedSideLosses) lost by the forced side, \(sum.relays) logs handed over,"
+                + " \(sum.siteHandovers) handovers to the preferred site, \(sum.demotions) votes taken")
         return failed == 0
     }
 

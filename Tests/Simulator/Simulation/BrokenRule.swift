@@ -39,8 +39,14 @@ package enum BrokenRule: String, CaseIterable, Sendable {
     /// A node with `failover.mode` manual never campaigns.
     case logNotRelayed = "log-not-relayed"
 
+    /// A master gives every learner a vote.
+    case nonVoterPromoted = "non-voter-promoted"
+    /// A master stays outside the preferred site.
+    case preferenceIgnored = "preference-ignored"
+
     /// The scenario in which the rule matters.
     var scenario: Scenario {
+        if self == .nonVoterPromoted || self == .preferenceIgnored { return .sites }
         if self == .logNotRelayed { return .manual }
         return [.forcedSideAlwaysYields, .forcedSideAlwaysWrote, .tenureForgotten, .cutOffNotReported].contains(self) ? .forced : .membership
     }

@@ -37,7 +37,11 @@ extension SimulatedNode {
         guard let leading, leading.isServing, leading.successor == nil else { return }
         let others = configuration.dataVoters.filter { $0 != id && configuration.member($0).flatMap(cluster.node)?.isManual != true }
         let target = others.max { leading.quorum.position(of: $0) < leading.quorum.position(of: $1) }
-        guard let target else { return }
+        if let target { handOver(to: target) }
+    }
+
+    func handOver(to target: NodeID) {
+        guard let leading else { return }
         tell("hands over to \(target)")
         self.leading?.successor = target
         put(.handedOver(leading.epoch), inUs: SimulatedCluster.electionTimeoutMs * 1000)

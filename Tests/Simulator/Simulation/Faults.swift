@@ -51,6 +51,7 @@ extension SimulatedCluster {
             leader.isWanted = false
             leader.crash()
         }
+        loseNonVoters()
         for node in nodes { node.recover() }
     }
 

@@ -13,6 +13,8 @@ struct ForcedPromotion {
     let hasClients: (forced: Bool, other: Bool)
     /// The master that keeps its majority, in a run without any other fault.
     let undisturbedMaster: Int?
+    /// Whether the operator has declared the other side lost.
+    let isFinal: Bool
     /// Whether a client has sent a write to the forced side, or a restart has left a write there whose origin no node knows.
     var wasWritten: Bool = false
 }
@@ -28,12 +30,12 @@ extension EntryLog {
 }
 
 extension SimulatedCluster {
-    /// Isolates a voter, and in some runs crashes all others. At the next look, the operator forces the promotion of that voter.
+    /// Isolates a node, and in some runs crashes all others. At the next look, the operator forces the promotion of that node.
     func forcePromotion() {
         guard options.scenario == .forced, forced == nil, !isCalm else { return }
         guard let node = isolated, node.mayBeForced else {
             let node: SimulatedNode = nodes[random.number(in: 0..<nodes.count)]
-            guard node.configuration.member(node.id)?.kind == .voter else { return }
+            guard let kind = node.configuration.member(node.id)?.kind, kind == .voter || kind == .learner && !node.wantsVote else { return }
             isolated = node
             return isolate(node)
         }
@@ -48,8 +50,8 @@ extension SimulatedCluster {
         guard let id = WriterID(epoch: node.election.epoch.next, node: node.id) else { return }
         forced = ForcedPromotion(
             id: id, atUs: nowUs, checker: checker.forked(at: node.log), base: node.log.entries, hasClients: (chance(60), chance(70)),
-            undisturbedMaster: isUndisturbed && !isPowerCut ? master?.place : nil)
-        node.promoteByForce(as: id)
+            undisturbedMaster: isUndisturbed && !isPowerCut ? master?.place : nil, isFinal: chance(25))
+        node.promoteByForce(as: id, isFinal: forced?.isFinal == true)
     }
 
     private func isolate(_ node: SimulatedNode) {
@@ -64,6 +66,7 @@ extension SimulatedCluster {
             entry.sequence > forced.base.count || forced.base[Int(entry.sequence) - 1] != entry
         }
         guard !node.isOnForcedSide else {
+            if forced.isFinal { checker.report("\(node.name) gives way after a final promotion") }
             guard node.leading != nil else { return }
             outcome.forcedSideLosses += 1
             guard writes.contains(where: \.isOnForcedSide) else { return }
@@ -75,6 +78,7 @@ extension SimulatedCluster {
             return
         }
         if node.leading != nil { outcome.forcedSideWins += 1 }
+        guard !forced.isFinal else { return }
         if missingOnForcedSide.contains(where: node.log.contains), !forced.wasWritten {
             checker.report("\(node.name) gives up acknowledged writes for a side that has none")
         }

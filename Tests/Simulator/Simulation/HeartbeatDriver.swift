@@ -15,6 +15,7 @@ extension SimulatedNode {
         ship()
         reviewInSync()
         reviewSplit()
+        reviewSites()
         if cluster.chance(cluster.breaks(.reconfigureAtOnce) ? 20 : cluster.weather.churnPercent) { cluster.changeMembers() }
         put(.heartbeat, inUs: SimulatedCluster.heartbeatMs * 1000)
     }

@@ -5,6 +5,7 @@ import Consensus
 extension SimulatedCluster {
     /// A node more or less.
     func changeMembers() {
+        if options.scenario == .sites { return changeSites() }
         guard options.scenario == .membership, !isCalm, let leader, leader.isUp else { return }
         if breaks(.reconfigureAtOnce) { return leader.replaceMembersAtOnce() }
         let new = nodes.filter { !$0.isWanted }

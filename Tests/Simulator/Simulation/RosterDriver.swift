@@ -121,11 +121,17 @@ extension SimulatedNode {
 
     /// Has a node vote that holds the log by now, if it does not yet.
     func promote(_ id: NodeID, keepsUp: Bool) {
-        guard keepsUp else { return }
+        guard keepsUp, configuration.member(id).flatMap(cluster.node)?.wantsVote != false || cluster.breaks(.nonVoterPromoted) else { return }
         // Once more where the first answer was to count otherwise.
         for _ in 0..<2 where configuration.member(id)?.kind == .learner {
             _ = try? change { changes, facts throws(MembershipRefusal) in ((), try changes.promote(id, facts)) }
         }
+    }
+
+    func demote(_ id: NodeID) {
+        guard configuration.member(id)?.kind == .voter else { return }
+        _ = try? change { changes, facts throws(MembershipRefusal) in ((), try changes.demote(id, facts)) }
+        if configuration.member(id)?.kind == .learner { cluster.outcome.demotions += 1 }
     }
 
     func endExclusion(of id: NodeID) {

@@ -6,7 +6,9 @@ package enum Scenario: String, CaseIterable, Sendable {
     case forced
     /// One node has `failover.mode` manual, and the last master never returns.
     case manual
+    /// The nodes are in two sites, some have no vote, and the operator moves the votes and the preference.
+    case sites
 
-    /// Three seeds of five change the membership.
-    package init(seed: UInt64) { self = seed % 5 == 3 ? .forced : seed % 5 == 4 ? .manual : .membership }
+    /// Two seeds of five change the membership.
+    package init(seed: UInt64) { self = [.membership, .membership, .sites, .forced, .manual][Int(seed % 5)] }
 }

@@ -22,6 +22,7 @@ package final class SimulatedCluster {
     var checker = Checker()
     var outcome = SimulationOutcome()
     var forced: ForcedPromotion?
+    var sites: SiteLayout?
     /// The node whose promotion the operator is about to force.
     var isolated: SimulatedNode?
     /// The forced promotion is the run's only fault.
@@ -54,7 +55,12 @@ package final class SimulatedCluster {
         case .forced:
             isUndisturbed = chance(25)
             if isUndisturbed { weather.stopFaults() }
-            begin(voters, witness)
+            let hasNonVoters: Bool = chance(30)
+            begin(voters, witness, learners: hasNonVoters ? 2 : 0)
+            if hasNonVoters { beginSites(voters: voters, remoteVoters: 0) }
+        case .sites:
+            begin(voters == 5 ? 5 : 3, nil)
+            beginSites(voters: voters == 5 ? 5 : 3, remoteVoters: random.number(in: 0..<3))
         case .manual:
             begin(voters == 5 ? 5 : 3, nil)
             nodes[1].isManual = true
@@ -69,17 +75,17 @@ package final class SimulatedCluster {
     }
 
     /// A cluster that was founded long ago, all of whose nodes start at once; two more may come.
-    private func begin(_ voters: Int, _ witness: Int?) {
-        let members = (0..<voters).map { place in
+    private func begin(_ voters: Int, _ witness: Int?, learners: Int = 0) {
+        let members = (0..<voters + learners).map { place in
             Member(
                 id: NodeID(rawValue: UInt32(place + 1)) ?? .unassigned, uuid: "u\(place)", address: Self.address(place),
-                kind: place == witness ? .witness : .voter)
+                kind: place == witness ? .witness : place < voters ? .voter : .learner)
         }
         let configuration = Configuration(stamp: ConfigurationStamp(epoch: .first, version: 1), members: members)
         for (place, member) in members.enumerated() {
             add(Folder(uuid: member.uuid, isWitness: place == witness, id: member.id, list: MemberList(configuration)))
         }
-        for place in voters..<voters + 2 { add(Folder(uuid: "u\(place)", isWitness: chance(30))) }
+        for place in members.count..<voters + 2 { add(Folder(uuid: "u\(place)", isWitness: chance(30))) }
         for node in nodes[..<voters] {
             node.isWanted = true
             node.start()
@@ -146,11 +152,23 @@ package final class SimulatedCluster {
     private func settle() {
         isCalm = true
         calm()
-        let deadlineUs = nowUs + 60 * Self.electionTimeoutMs * 1000
+        // A master that has tried to hand over several times waits up to 32 timeouts for the next attempt.
+        let timeouts: Int = options.scenario == .sites ? 160 : 60
+        let deadlineUs = nowUs + timeouts * Self.electionTimeoutMs * 1000
         while checker.violation == nil, nowUs < deadlineUs, !isAtRest, step() {}
-        guard checker.violation == nil, !isAtRest else { return }
+        guard checker.violation == nil else { return }
+        guard !isAtRest else { return checkLeaderStays() }
         let states = nodes.map { "\($0.name): \($0.explanation)" }.joined(separator: "; ")
-        checker.report("no leader that takes writes within \(60 * Self.electionTimeoutMs) ms after the last fault; \(states)")
+        checker.report("no leader that takes writes within \(timeouts * Self.electionTimeoutMs) ms after the last fault; \(states)")
+    }
+
+    /// The preference must not move a master that is where it should be.
+    private func checkLeaderStays() {
+        guard options.scenario == .sites else { return }
+        let (handovers, untilUs): (Int, Int) = (outcome.siteHandovers, nowUs + 5 * Self.electionTimeoutMs * 1000)
+        let epoch: Epoch? = leader?.election.epoch
+        while checker.violation == nil, nowUs < untilUs, leader?.election.epoch == epoch, step() {}
+        if outcome.siteHandovers != handovers { checker.report("a master at rest hands over to another site") }
     }
 
     /// Somebody serves, has acknowledged a write since the faults ended, and all that were started and not removed are members and have applied what it
@@ -159,7 +177,7 @@ package final class SimulatedCluster {
         // One that was taken out while it was away may think that it leads still.
         let serving = nodes.filter { $0.isServing && $0.isUp }
         guard calmAcknowledged > 0, let leader = serving.max(by: { $0.election.epoch < $1.election.epoch }) else { return false }
-        guard forced == nil || isReunited(under: leader) else { return false }
+        guard forced == nil || isReunited(under: leader), followsWishes(leader) else { return false }
         return nodes.allSatisfy { node in
             guard node.isWanted, !node.isRemoved, !node.folder.isWitness else { return true }
             // Taken out while it was away, with all that it knows: nobody is left to tell it.

@@ -49,6 +49,7 @@ final class SimulatedNode {
     var following = Following()
     var leading: Leading?
     var splitting: Splitting = Splitting()
+    var sitePreference: SitePreference = SitePreference()
     /// Its `failover.mode` is manual.
     var isManual: Bool = false
     /// When it last began to serve, and when it first did.
@@ -119,7 +120,7 @@ final class SimulatedNode {
         return VoterState(
             logEnd: standingEnd, acknowledged: cluster.breaks(.lossForgotten) ? .start : LogEnd(folder.acknowledged), configuration: configuration,
             isElectable: Candidacy(isWanted: elects && !(isManual && cluster.breaks(.logNotRelayed)) || isAsked).isElectable,
-            onlyRelaysLog: isManual && !isAsked)
+            campaignsLast: !isAsked && defersCampaign, onlyRelaysLog: isManual && !isAsked)
     }
 
     private var trusted: [NodeID] { cluster.breaks(.witnessTrustsAll) ? configuration.dataVoters : folder.inSync?.members ?? [] }

@@ -29,6 +29,8 @@ package struct SimulationOutcome: Sendable {
     /// How often a forced master gave way, a master gave way to a forced one, and a node was elected only to hand its log over.
     package var forcedSideLosses: Int = 0, forcedSideWins: Int = 0, relays: Int = 0
 
+    package var siteHandovers: Int = 0, demotions: Int = 0
+
     package init() {}
 }
 
@@ -44,5 +46,7 @@ extension SimulationOutcome {
         forcedSideLosses += other.forcedSideLosses
         forcedSideWins += other.forcedSideWins
         relays += other.relays
+        siteHandovers += other.siteHandovers
+        demotions += other.demotions
     }
 }

@@ -29,10 +29,10 @@ extension SimulatedNode {
         if let violation = forced.checker.violation { cluster.checker.report(violation) }
     }
 
-    func promoteByForce(as promoted: WriterID) {
+    func promoteByForce(as promoted: WriterID, isFinal: Bool) {
         tell("is promoted by force")
         if isShort { (folder.hasCutOffWrites, folder.acknowledged) = (true, log.end) }
-        guard store(folder.list.forcing(promoted, firstEpochAtRisk: standingEnd.epoch, nowUnixMs: trueMs)) else { return }
+        guard store(folder.list.forcing(promoted, firstEpochAtRisk: standingEnd.epoch, nowUnixMs: trueMs, isFinal: isFinal)) else { return }
         perform(election.leadByForce(nowMs: nowMs))
     }
 
@@ -44,7 +44,8 @@ extension SimulatedNode {
             lastClientCommit: leading.lastClientCommit)
         return SplitClaim(
             epoch: leading.epoch, ageMs: trueMs - split.beganAtUnixMs, lastWrite: cluster.breaks(.forcedSideAlwaysWrote) ? .max : lastWrite,
-            history: history)
+            history: history
+        ).stated(for: split)
     }
 
     /// With each heartbeat.

@@ -27,10 +27,14 @@ extension Configuration {
     /// - Parameters:
     ///   - copies: The minimum number of nodes that store each acknowledged write.
     ///   - isForced: Promote the node even if acknowledged writes can be lost.
+    ///   - nonVoters: The learners that hold the log and stay learners on purpose. Only force makes one of them master.
     package func decidePromotion(
-        of own: NodeID, _ standing: VoterState?, epoch: Epoch, _ answers: [PeerStatus], copies: Int, isForced: Bool
+        of own: NodeID, _ standing: VoterState?, epoch: Epoch, _ answers: [PeerStatus], copies: Int, isForced: Bool, nonVoters: Set<NodeID> = []
     ) -> Promotion {
-        guard let standing, standing.mayCampaign(own) || standing.hasLostAckedEntries && standing.isElectable else { return .refused(.notEligible) }
+        let isNonVoter: Bool = nonVoters.contains(own) && member(own)?.kind == .learner
+        guard let standing, standing.mayCampaign(own) || (standing.hasLostAckedEntries || isNonVoter && isForced) && standing.isElectable else {
+            return .refused(.notEligible)
+        }
         if let leader = answers.first(where: { $0.isLeader && $0.epoch >= epoch }) { return .refused(.masterExists(by: leader.id)) }
         let best = answers.filter { dataVoters.contains($0.id) }.max { ($0.logEnd ?? .start) < ($1.logEnd ?? .start) }
         if let best, let theirs = best.logEnd, standing.logEnd < theirs { return .refused(.logBehind(best.id, theirs)) }
@@ -39,10 +43,14 @@ extension Configuration {
         // A node that does not know the end of its log does not vote.
         let reached = Set(answers.filter { $0.logEnd != nil }.map(\.id)).union([own])
         // A node that once acknowledged more entries than the candidate has would refuse its vote.
-        if isMajority(reached), !isShort { return .campaign }
+        if isMajority(reached), !isShort { return isNonVoter ? .refused(.notEligible) : .campaign }
         // A node that is a master, or follows one, may acknowledge more writes at any moment.
         let still = Set(answers.filter { $0.logEnd != nil && $0.acknowledgedLogEnd == nil && !$0.hasLeader && !$0.isLeader }.map(\.id)).union([own])
-        let isSafe = !isShort && holdEveryAcknowledgedWrite(still, copies: copies)
+        let isSafe = !isShort && !isNonVoter && holdEveryAcknowledgedWrite(still, copies: copies)
+        let bestCopy: PeerStatus? = answers.filter { nonVoters.contains($0.id) }.max { ($0.logEnd ?? .start) < ($1.logEnd ?? .start) }
+        if !isSafe, isForced, let bestCopy, let theirs = bestCopy.logEnd, standing.logEnd < theirs {
+            return .refused(.logBehind(bestCopy.id, theirs))
+        }
         return isSafe || isForced ? .leadWithoutMajority(reached: reached, isSafe: isSafe) : .refused(.tooFewReachable(reached: reached.count))
     }
 

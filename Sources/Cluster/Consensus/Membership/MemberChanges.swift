@@ -1,6 +1,6 @@
 package import ClusterModel
 
-/// The master's membership state machine: it bootstraps the member list, and admits, promotes and removes nodes.
+/// The master's membership state machine: it bootstraps the member list, and admits, promotes, demotes and removes nodes.
 ///
 ///     start() ── bootstrap, or an elected leader reissues the list ──► admit, promote, remove, in any order
 ///
@@ -150,16 +150,26 @@ package struct MemberChanges: Sendable {
     /// Removes a node permanently.
     package mutating func remove(_ id: NodeID, _ facts: ClusterView) throws(MembershipRefusal) -> (Member, [Action]) {
         guard id != ownMember.id, let member = configuration.member(id) else { throw .unknownNode(id) }
-        // A voter may have the only durable copy of what a new master has received and not yet synced.
-        guard member.kind != .voter || facts.quorum.hasSyncedEpochStart else { throw .notYet(.epochNotCommitted) }
-        // Without a reachable majority, no further write or membership change would be possible.
-        if reconfiguration != nil, member.kind == .voter {
-            let rest = Configuration(stamp: configuration.stamp, members: configuration.members.filter { $0.id != id })
-            let here = facts.connectedNodes.union([ownMember.id])
-            guard rest.isMajority(here) else { throw .tooFewLeft(away: rest.voters.filter { !here.contains($0) }) }
-        }
+        if member.kind == .voter { try checkVoterMayLeave(id, facts) }
         let gone = MemberList.RemovedMember(uuid: member.uuid, id: id, address: member.address.description)
         return (member, try changeMembers(to: configuration.members.filter { $0.id != id }, list.removedMembers + [gone], facts))
+    }
+
+    /// Makes a voter a learner. For the quorums, that is the same change as its removal.
+    package mutating func demote(_ id: NodeID, _ facts: ClusterView) throws(MembershipRefusal) -> [Action] {
+        guard id != ownMember.id, configuration.member(id)?.kind == .voter else { return [] }
+        try checkVoterMayLeave(id, facts)
+        return try changeMembers(to: configuration.members.map { $0.id == id ? $0.withKind(.learner) : $0 }, list.removedMembers, facts)
+    }
+
+    private func checkVoterMayLeave(_ id: NodeID, _ facts: ClusterView) throws(MembershipRefusal) {
+        // A voter may have the only durable copy of what a new master has received and not yet synced.
+        guard facts.quorum.hasSyncedEpochStart else { throw .notYet(.epochNotCommitted) }
+        guard reconfiguration != nil else { return }
+        // Without a reachable majority, no further write or membership change would be possible.
+        let rest = Configuration(stamp: configuration.stamp, members: configuration.members.filter { $0.id != id })
+        let here = facts.connectedNodes.union([ownMember.id])
+        guard rest.isMajority(here) else { throw .tooFewLeft(away: rest.voters.filter { !here.contains($0) }) }
     }
 
     /// Promotes a learner that has caught up to voter. If this returns a `requireCopies` action, perform it and call this method again.

@@ -96,7 +96,7 @@ extension PeerStatus {
             // A master that was suspended claims to lead until an election timeout shows that it has no followers.
             guard hasLedSteadily else { return .wait }
             if claim.lastWrite == nil { return .yieldIfUnwritten }
-            if weWrote, epoch < split.id.epoch { return .yield }
+            if weWrote, epoch < split.id.epoch, !split.isFinal { return .yield }
         } else if hasLeader, epoch != claim.epoch {
             return .wait
         }

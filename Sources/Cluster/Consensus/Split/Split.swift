@@ -15,6 +15,8 @@ package struct Split: Hashable, Sendable {
     package let beganAtUnixMs: Int
     /// The nodes that have not joined the forced side. A node stays in this set if it is removed before it joins.
     package internal(set) var excluded: Set<NodeID>
+    /// Whether the operator has declared the excluded nodes lost, so that the forced side never gives way to them.
+    package internal(set) var isFinal: Bool = false
 
     package init(id: WriterID, firstEpoch: Epoch, firstEpochAtRisk: Epoch, beganAtUnixMs: Int, excluded: Set<NodeID>) {
         self.id = id
@@ -26,19 +28,22 @@ package struct Split: Hashable, Sendable {
 
     /// The fields, separated by dashes. The text has no dot and is not a number, so release 0.2.0 ignores it as part of a list's stamp.
     package var text: String {
-        (["split", "\(id.serverID)", "\(firstEpoch)", "\(firstEpochAtRisk)", "\(beganAtUnixMs)"] + excluded.sorted().map { "\($0)" })
+        ([isFinal ? "splitfinal" : "split", "\(id.serverID)", "\(firstEpoch)", "\(firstEpochAtRisk)", "\(beganAtUnixMs)"]
+            + excluded.sorted().map { "\($0)" })
             .joined(separator: "-")
     }
 
     package init?(text: some StringProtocol) {
         let words: [String] = text.split(separator: "-").map { String($0) }
-        guard words.count >= 5, words[0] == "split", let id = UInt32(words[1]).flatMap(WriterID.init(server:)), let first = UInt64(words[2]),
+        guard words.count >= 5, ["split", "splitfinal"].contains(words[0]), let id = UInt32(words[1]).flatMap(WriterID.init(server:)),
+            let first = UInt64(words[2]),
             let atRisk = UInt64(words[3]), let began = Int(words[4])
         else { return nil }
         let excluded: [NodeID] = words[5...].compactMap { NodeID($0) }
         guard excluded.count == words.count - 5 else { return nil }
         self.init(
             id: id, firstEpoch: Epoch(rawValue: first), firstEpochAtRisk: Epoch(rawValue: atRisk), beganAtUnixMs: began, excluded: Set(excluded))
+        isFinal = words[0] == "splitfinal"
     }
 }
 
@@ -49,13 +54,14 @@ extension MemberList {
     /// Returns the list with which a node leads without a majority. All other members are learners until they have joined it and caught up.
     ///
     /// - Parameter firstEpochAtRisk: The epoch of the node's last log entry, or its new epoch if it is known to have every acknowledged write.
-    package func forcing(_ promoted: WriterID, firstEpochAtRisk: Epoch, nowUnixMs: Int) -> MemberList {
-        let members: [Member] = configuration.members.map { $0.id == promoted.node ? $0 : $0.withKind(.learner) }
+    package func forcing(_ promoted: WriterID, firstEpochAtRisk: Epoch, nowUnixMs: Int, isFinal: Bool = false) -> MemberList {
+        let members: [Member] = configuration.members.map { $0.withKind($0.id == promoted.node ? .voter : .learner) }
         let open: Split? = excludedMembers.isEmpty ? nil : split
-        let next = Split(
+        var next = Split(
             id: promoted, firstEpoch: open?.firstEpoch ?? promoted.epoch,
             firstEpochAtRisk: min(firstEpochAtRisk, open?.firstEpochAtRisk ?? firstEpochAtRisk), beganAtUnixMs: max(0, nowUnixMs),
             excluded: Set(members.map(\.id)).union(split?.excluded ?? []).subtracting([promoted.node]))
+        next.isFinal = isFinal
         let stamp = ConfigurationStamp(epoch: promoted.epoch, version: configuration.stamp.version + 1)
         return MemberList(Configuration(stamp: stamp, members: members), removed: removedMembers, isForced: members.count > 1, split: next)
     }

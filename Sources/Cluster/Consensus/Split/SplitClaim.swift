@@ -15,6 +15,12 @@ package struct SplitClaim: Equatable, Sendable {
         self.lastWrite = lastWrite
         self.history = history
     }
+
+    /// After a final promotion, the claim says that clients have written and that no master has served throughout. No rule then asks
+    /// the forced side to give way, unless the other side was forced later.
+    package func stated(for split: Split) -> SplitClaim {
+        split.isFinal ? SplitClaim(epoch: epoch, ageMs: nil, lastWrite: UInt64(Int64.max), history: history) : self
+    }
 }
 
 /// An excluded node's answer to a `SplitClaim`.

@@ -2,7 +2,7 @@ package import ClusterModel
 
 /// The word after `.backup`.
 package enum BackupAction: String, Sendable {
-    case status, create, search, drill
+    case status, create, search, drill, prove
     case archiveEnd = "archive-end"
     case restoreTable = "restore-table"
 }
@@ -16,6 +16,8 @@ package enum BackupRequest: Equatable, Sendable {
     case drill(history: String)
     /// `isNewRepository` allows a new repository in a location that has lost the cluster's.
     case create(isNewRepository: Bool)
+    /// The master completes a base backup if the repository has none, and then a drill.
+    case prove
     case search(LogQuery)
     case restoreTable(TableRestoreRequest)
 
@@ -25,6 +27,7 @@ package enum BackupRequest: Equatable, Sendable {
         switch action {
         case .status: self = .status(job: fields["job"] ?? "")
         case .archiveEnd: self = .archiveEnd
+        case .prove: self = .prove
         case .drill: self = .drill(history: fields["history"] ?? "")
         case .create: self = .create(isNewRepository: fields["new_repository"] != nil)
         case .search:
@@ -44,6 +47,7 @@ package enum BackupRequest: Equatable, Sendable {
         switch self {
         case .status(let job): return .backup(.status, message: CommandMessage.encode(fields: ["job": job]))
         case .archiveEnd: return .backup(.archiveEnd, message: "")
+        case .prove: return .backup(.prove, message: "")
         case .drill(let history): return .backup(.drill, message: CommandMessage.encode(fields: ["history": history]))
         case .create(let isNew): return .backup(.create, message: CommandMessage.encode(fields: ["new_repository": isNew ? "yes" : nil]))
         case .search(let query):

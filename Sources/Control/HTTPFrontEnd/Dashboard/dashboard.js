@@ -72,6 +72,7 @@ function showCluster() {
   show("title", `ddbnode · ${cluster.scope}`);
   show("source", `as node ${cluster.told_by} sees it · ${clock(heardAt)}`);
   show("problems", cluster.members.filter(node => node.problem).map(node => make("p", {}, make("b", {}, `Node ${node.name} ${node.problem}.`))));
+  show("notes", [...cluster.notes, ...cluster.sites.map(site => site.if_lost)].map(note => make("p", {}, note)));
   show("limited", limited);
   show("nodes", cluster.members.map(card));
   byID("gateway-section").style.display = cluster.gateways.length ? "block" : "none";
@@ -94,7 +95,8 @@ function card(node) {
   const master = cluster.members.find(other => other.role === "leader" && other.timeline === node.timeline);
   const work = node.role === "leader" ? "takes the writes" : node.role === "witness" ? "votes" : master ? `follows node ${master.name}` : "serves reads";
   if (level !== "critical") answeredAt.set(node.name, heardAt);
-  const facts = [["address", node.address], ["last seen", level === "critical" && answeredAt.has(node.name) ? clock(answeredAt.get(node.name)) : null],
+  const facts = [["address", node.address], ["site", cluster.members.some(other => other.site !== node.site) ? node.site : null], ["vote", node.non_voter ? "none" : null],
+    ["last seen", level === "critical" && answeredAt.has(node.name) ? clock(answeredAt.get(node.name)) : null],
     ["SQL at", node.master_port || (node.port && `${node.host}:${node.port}`)],
     ["clients", node.clients], ["lag", node.lag_ms == null ? null : duration(node.lag_ms)],
     ["disk free", node.disk_size_bytes ? `${size(node.disk_free_bytes)} of ${size(node.disk_size_bytes)}` : null],

@@ -52,6 +52,7 @@ package struct DatabaseSurvey: Sendable {
         (SELECT DISTINCT TABLE_SCHEMA, TABLE_NAME, COLUMN_NAME FROM information_schema.COLUMNS WHERE \(userSchemas) AND EXTRA LIKE 'VIRTUAL%')) \
         GROUP BY db, name
         """,
+        "SELECT PLUGIN_NAME FROM information_schema.PLUGINS WHERE PLUGIN_STATUS = 'ACTIVE' AND PLUGIN_LIBRARY IS NOT NULL",
     ]
     private static let timeoutMs: Int = 60_000
 
@@ -62,6 +63,8 @@ package struct DatabaseSurvey: Sendable {
     /// The tables that MariaDB replicates wrongly, each with the column that causes it and an explanation.
     package let divergingTables: [(name: String, problem: String)]
     package let innoDBBytes: Int
+    /// The active plugins that were loaded from a library.
+    package let plugins: [String]
 
     private init(_ results: [[[String?]]]) {
         func name(_ row: [String?]) -> String { Quoting.identifier(row[0] ?? "") + "." + Quoting.identifier(row[1] ?? "") }
@@ -69,6 +72,7 @@ package struct DatabaseSurvey: Sendable {
         let tables = results[1]
         let keyed = Set(results[2].map(name))
         variables = results[0].map { ($0[0] ?? "", $0[1] ?? "") }
+        plugins = results[6].compactMap { $0[0] }
         keylessTables = tables.filter { !keyed.contains(name($0)) }.map(table)
         nonTransactionalTables = tables.filter { $0[3] != "YES" }.map(table)
         let unlogged =

@@ -1,6 +1,7 @@
 import AdminAPI
 import AdminService
 import Backup
+import ClusterConfig
 import ClusterModel
 import Consensus
 import ConsistencyCheck
@@ -25,10 +26,15 @@ import Telemetry
     private let changes: MasterChanges
     private let reporter: NodeReporter
     private let gateways: GatewayService
+    let configurationSync: ConfigurationSync
     /// The running verifications, by client number.
     private var verifications: [UInt64: VerifyRun] = [:]
 
-    init(_ node: any NodeServices, _ database: DatabaseSupervisor, _ changes: MasterChanges, _ reporter: NodeReporter, _ gateways: GatewayService) {
+    init(
+        _ node: any NodeServices, _ database: DatabaseSupervisor, _ changes: MasterChanges, _ reporter: NodeReporter, _ gateways: GatewayService,
+        _ configurationSync: ConfigurationSync
+    ) {
+        self.configurationSync = configurationSync
         self.node = node
         self.database = database
         self.changes = changes
@@ -39,8 +45,10 @@ import Telemetry
     private var context: NodeContext { node.context }
 
     var relay: CommandRelay { CommandRelay(context: context, elections: node.elections, handler: self) }
-    private var nodeInspector: NodeInspector { NodeInspector(context: context, address: node.elections.address(of:)) }
-    private var tokens: TokenIssuer { TokenIssuer(context: context) }
+    private var nodeInspector: NodeInspector {
+        NodeInspector(context: context, keeper: node.configuration, tester: node.repositoryTester, address: node.elections.address(of:))
+    }
+    private var tokens: TokenIssuer { TokenIssuer(context: context, source: node.configuration.resolver.source) }
 
     func perform(_ command: AdminCommand, for sender: AdminSender, done: @escaping Done) {
         do throws(ReplyError) {
@@ -74,10 +82,17 @@ import Telemetry
                 done(.success(try tokens.redeem(request, master: master, databaseVersion: database.version)))
             case .importing(let action, let message): try node.importKeeper.perform(action, message, done: done)
             case .backup(let action, let message): done(.success(.table(try node.backup.perform(action, message))))
+            case .config(let action, let message):
+                guard let request = ConfigRequest(action, message: message) else { throw ReplyError(.badRequest, "the message is malformed") }
+                if request != .get { configurationSync.forbidRestart() }
+                try ConfigCommands(context: context, keeper: node.configuration, tester: node.repositoryTester).perform(request, done: done)
+            case .rotate(let action, let message):
+                done(.success(try CredentialRotation(context: context, keeper: node.configuration, gateways: gateways).perform(action, message)))
             case .relayed(let id, let command): relay.send(command, to: id, for: sender, done: done)
             case .remove(let id): try remove(id, done: done)
             case .rebuild: done(.success(try rebuild()))
             case .promote(let force): try changes.promote(force: force, done: done)
+            case .promoteAfterSiteLoss: try changes.promote(force: true, isFinal: true, done: done)
             case .switchover(let id): changes.switchOver(to: id, done: done)
             case .pause: changes.failoverPause.setOnAllNodes(true, done: done)
             case .resume: changes.failoverPause.setOnAllNodes(false, done: done)

@@ -26,7 +26,7 @@ import TextProtocol
             return done(.failure(ReplyError(.unknownNode, "the cluster has no node \(id); .nodes lists its nodes")))
         }
         let address = elections.address(of: member)
-        let timeoutMs = command.auditText == nil && command != .inspect ? Self.queryTimeoutMs : Self.timeoutMs
+        let timeoutMs = command.mayTakeLong ? Self.timeoutMs : Self.queryTimeoutMs
         PeerClient(context, id, address.description).sendRequestAndClose(.admin(line: line, operatorName: sender.auditName), milliseconds: timeoutMs)
         {
             let message = "node \(id) at \(address) did not answer: it is down, or its release takes no relayed commands; send the command to it"

@@ -27,6 +27,8 @@ import SystemIO
     private static let logUnknownError = ReplyError(.notReady, "this node's log is not known yet; try again")
 
     let isForced: Bool
+    /// See `Split.isFinal`.
+    private let isFinal: Bool
     private unowned let node: any NodeServices
     private let members: MembershipKeeper
     private var done: AdminHandler.Done?
@@ -34,10 +36,11 @@ import SystemIO
     private var deadlineMs = 0
     private var absentVoters: AdminResult.AbsentVoters?
 
-    init(_ node: any NodeServices, _ members: MembershipKeeper, force: Bool, done: @escaping AdminHandler.Done) {
+    init(_ node: any NodeServices, _ members: MembershipKeeper, force: Bool, isFinal: Bool, done: @escaping AdminHandler.Done) {
         self.node = node
         self.members = members
         isForced = force
+        self.isFinal = isFinal
         self.done = done
     }
 
@@ -66,7 +69,8 @@ import SystemIO
         for standing in peerStatuses { elections.observeEpoch(standing.epoch) }
         let copies = context.settings.replication.acks.requiredCopies(voters: configuration.dataVoters.count)
         switch configuration.decidePromotion(
-            of: context.id, node.roles.voterState, epoch: elections.epoch, peerStatuses, copies: copies, isForced: isForced)
+            of: context.id, node.roles.voterState, epoch: elections.epoch, peerStatuses, copies: copies, isForced: isForced,
+            nonVoters: context.sites.nonVoters)
         {
         case .campaign: if elections.startCampaign() { waitUntilServing() } else { finish(.failure(Self.logUnknownError)) }
         case .leadWithoutMajority(let reached, isSafe: true):
@@ -112,7 +116,7 @@ import SystemIO
         let away = configuration.voters.filter { !reached.contains($0) }
         let end: Position = logEnd ?? .start
         let forced: MemberList = context.membership.list.forcing(
-            promoted, firstEpochAtRisk: isSafe ? promoted.epoch : LogEnd(end).epoch, nowUnixMs: Int(WallClock.unixTimeMs()))
+            promoted, firstEpochAtRisk: isSafe ? promoted.epoch : LogEnd(end).epoch, nowUnixMs: Int(WallClock.unixTimeMs()), isFinal: isFinal)
         do throws(SystemError) {
             if let own = node.roles.voterState, own.hasLostAckedEntries || configuration.nodeWithLostWrites(own, peerStatuses) != nil {
                 try CutOffAlarm(context).raise(after: end, why: "a disk lost them, and an operator forced a promotion without them")

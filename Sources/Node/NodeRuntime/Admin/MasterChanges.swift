@@ -31,11 +31,11 @@ import NodeCore
 
     func leaderChanged(to leader: NodeID?) { switchover?.leaderChanged(to: leader) }
 
-    func promote(force: Bool, done: @escaping AdminHandler.Done) throws(ReplyError) {
+    func promote(force: Bool, isFinal: Bool = false, done: @escaping AdminHandler.Done) throws(ReplyError) {
         if node.roles.isMaster { throw ReplyError(.badRequest, "this node is master already") }
         guard context.database.isPrivate else { throw ReplyError(.badRequest, "a node with an external database can't be made master") }
         guard promotion == nil else { throw ReplyError(.notReady, "this node is being made master already") }
-        promotion = ManualPromotion(node, members, force: force) { [self] result in
+        promotion = ManualPromotion(node, members, force: force, isFinal: isFinal) { [self] result in
             promotion = nil
             done(result)
         }

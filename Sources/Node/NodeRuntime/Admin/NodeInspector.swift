@@ -1,4 +1,6 @@
 import AdminAPI
+import Backup
+import ClusterConfig
 import ClusterModel
 import Consensus
 import DataDirectory
@@ -6,6 +8,7 @@ import Dispatch
 import EventLoop
 import Glibc
 import LocalDatabase
+import MariaDBServer
 import NodeConfig
 import NodeCore
 import NodeLogging
@@ -17,6 +20,8 @@ import SystemIO
     private static let connectTimeoutMs: Int = 2000
 
     let context: NodeContext
+    let keeper: ConfigurationKeeper
+    let tester: RepositoryTester
     let address: @LoopActor (Member) -> NodeAddress
 
     /// `done` receives the reason why no connection could be opened, or nil if one could.
@@ -46,14 +51,16 @@ import SystemIO
 
     private func addMachineFacts(to known: Inspection, _ done: @escaping @LoopActor @Sendable (Inspection) -> Void) {
         let directory = context.directory.path
+        let programs: MariaDBPrograms = MariaDBPrograms(server: context.settings.database.serverProgramPath)
         context.loop.run(on: Self.diskQueue) {
             var facts = known
             facts[.memoryBytes] = facts[.memoryBytes] ?? MachineResources().memoryBytes
+            facts[.feature, "mariadb-backup"] = (try? programs.backup()).map { _ in "program" }
             facts[.fileBytes] = Self.snapshotBytes(in: directory + "/mariadb")
             do throws(SystemError) { facts[.fsyncMicroseconds] = try Self.measureSync(in: directory) } catch { facts[.error, "disk"] = "\(error)" }
             return facts
         } done: { facts in
-            context.isWitness ? finish(facts, done) : addDatabaseFacts(to: facts, done)
+            context.isWitness ? finish(facts, done) : addBackupFacts(to: facts, done)
         }
     }
 
@@ -67,7 +74,31 @@ import SystemIO
         facts[.memoryBytes] = settings.database.memoryBytes
         facts[.certificateDaysLeft] = context.certificateDaysLeft
         facts[.isDiskLow] = context.probe.diskSpace.map { $0.isLow(freeBytesMin: settings.limits.diskFreeBytesMin) ? 1 : 0 }
+        facts[.configurationVersion] = context.clusterConfiguration.version
+        facts[.obstacle, "restart"] = keeper.obstacleToRestart
+        if let own = try? keeper.resolver.source.load().get().settings.cluster.secret, own.bytes != settings.cluster.secret?.bytes,
+            case let copy = CredentialRotation.copyPath(in: context.directory.path), FileIO.exists(copy)
+        {
+            facts[.obstacle, "secret"] = copy
+        }
+        let features: [String: Bool] = [
+            "mysql.listen": settings.mysql.listenMode != .off, "mysql.masterListen": settings.mysql.masterListenMode != .off,
+            "mysql.socket": settings.mysql.socketPath != nil, "http.listen": settings.http.listenMode != .off,
+            "tls.certificate": settings.tls.certificatePath != nil, "tls.authorities": settings.tls.caCertificatesPath != nil,
+            "tls.revocations": settings.tls.revocationListsPath != nil, "tls.operators": !settings.tls.operatorCommonNames.isEmpty,
+            "events.command": !settings.events.hookCommand.isEmpty, ClusterKeys.repository: settings.backup.repository != nil,
+        ]
+        for (key, isPresent) in features where isPresent { facts[.feature, key] = "setting" }
         return facts
+    }
+
+    private func addBackupFacts(to known: Inspection, _ done: @escaping @LoopActor @Sendable (Inspection) -> Void) {
+        guard context.settings.backup.repository != nil else { return addDatabaseFacts(to: known, done) }
+        tester.testConfiguredRepository { result in
+            var facts: Inspection = known
+            do throws(ReplyError) { facts[.fingerprint, "backup"] = try result.get() } catch { facts[.obstacle, "backup"] = error.messageText }
+            addDatabaseFacts(to: facts, done)
+        }
     }
 
     private func addDatabaseFacts(to known: Inspection, _ done: @escaping @LoopActor @Sendable (Inspection) -> Void) {
@@ -83,6 +114,7 @@ import SystemIO
                 facts[.nonTransactionalTableCount] = survey.nonTransactionalTables.count
                 for table in survey.divergingTables.prefix(Inspection.tablesListedMax) { facts[.diverging, table.name] = table.problem }
                 facts[.divergingTableCount] = survey.divergingTables.count
+                for name in survey.plugins { facts[.feature, name] = "plugin" }
                 facts[.tableBytes] = survey.innoDBBytes
             }
             finish(facts, done)

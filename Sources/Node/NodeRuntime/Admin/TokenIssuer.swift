@@ -18,6 +18,7 @@ import TLS
     private static let fileBytesMax: Int = 64 << 10
 
     let context: NodeContext
+    let source: SettingsSource
 
     private var settings: NodeSettings { context.settings }
     private var now: Int { Int(WallClock.unixTimeMs() / 1000) }
@@ -91,6 +92,18 @@ import TLS
         for (key, path, _) in BackupSettings.fileKeys where !entry.isForGateways {
             grant.files[key] = settings.backup[keyPath: path].flatMap { try? FileIO.readAll($0, bytesMax: Self.fileBytesMax) }
         }
+        if !entry.isForGateways { grant.layers = try layers() }
         return .table(grant.table)
+    }
+
+    private func layers() throws(ReplyError) -> JoinGrant.Layers {
+        let own: LoadedSettings
+        do throws(ConfigProblems) { own = try source.load().get() } catch {
+            throw ReplyError(.badRequest, "the configuration of the node that issued the token has an error; run ddbnode doctor there")
+        }
+        return JoinGrant.Layers(
+            cluster: context.clusterConfiguration.text,
+            settings: own.settings.sharedSettingsJSON(and: own.origins.filter { $0.value == .defaults }.map(\.key)),
+            options: Dictionary(own.settings.database.options.map { ($0.name, $0.value) }) { first, _ in first })
     }
 }

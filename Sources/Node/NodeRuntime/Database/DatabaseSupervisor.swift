@@ -110,7 +110,9 @@ import SessionRuntime
             blockClients(ReplyError(.databaseDown, "the database of node \(context.id) is down (\(reason)); try again shortly"))
             node.roles.current.activeRole?.databaseIsDown()
             connect(to: nil)
-        case .failed(let reason): if node.roles.current.activeRole?.databaseFailed(reason) != true { node.fail(reason) }
+        case .failed(let reason):
+            guard node.process?.retryStart(after: reason) != true else { return }
+            if node.roles.current.activeRole?.databaseFailed(reason) != true { node.fail(reason) }
         case .halted:
             database.pendingDDL?.databaseEnded(cleanly: false)
             onHalted()

@@ -77,6 +77,11 @@ import Telemetry
         return byInstance.sorted { ($0.value.name, $0.key) < ($1.value.name, $1.key) }.map(\.value)
     }
 
+    /// The number of linked gateways that have not been sent the key that follows from the current secret.
+    var countAwaitingKey: Int {
+        links.values.count { link in context.encryption.renewedGatewayKey(for: link.channel.channel).map { $0 != link.sentKey } ?? false }
+    }
+
     // MARK: Links
 
     func accept(_ channel: Channel, version: Int, rest: [UInt8]) {

@@ -109,6 +109,9 @@ import TableChecksums
         case .admin(let line, let name):
             guard node.context.membership.configuration.members.contains(where: { $0.uuid == peer.uuid }) else { return sendReply(unknown) }
             service.admin.relay.serve(line, of: "\(name.prefix(200)), through node \(peer.id)") { [weak self] in self?.sendReply(.response($0)) }
+        case .configuration(let text):
+            guard node.context.membership.configuration.members.contains(where: { $0.uuid == peer.uuid }) else { return sendReply(unknown) }
+            sendReply(service.admin.configurationSync.exchange(text).map { .response([[$0]]) } ?? .requestFailed([]))
         case .verify(let request): answer(request)
         }
     }

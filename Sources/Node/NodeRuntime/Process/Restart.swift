@@ -4,8 +4,13 @@ import NodeLogging
 import Synchronization
 import SystemIO
 
-/// Restarts the program with `exec`. The process ID stays the same, so a supervisor sees no exit.
+/// Restarts the program. A service manager does that if its unit says so, because only then does a changed sandbox apply. Otherwise the
+/// program calls `exec`, so that the process ID stays the same and a supervisor sees no exit.
 enum Restart {
+    /// The exit code after which the unit starts the service again.
+    static let serviceExitCode: Int32? = ProcessEnvironment.all["DDBNODE_RESTART_EXIT_CODE"].flatMap { Int32($0) }
+    static var keepsOldSandbox: Bool { ServiceNotifier.isActive && serviceExitCode == nil }
+
     private static let state = Mutex<(program: String, arguments: [String]?)>(("", nil))
 
     /// Records the executable's path and installs the exit handler. Call this first at startup: the executable may be replaced later, and

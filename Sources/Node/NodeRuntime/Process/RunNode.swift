@@ -1,6 +1,7 @@
 import AdminAPI
 import Authentication
 import CSystem
+import ClusterConfig
 package import ClusterModel
 import DataDirectory
 import Dispatch
@@ -19,15 +20,16 @@ import TextFrontEnd
 
 /// Runs a node until it is stopped, then exits the process.
 ///
-/// `reload` rereads the settings, and is nil without a configuration file. `interrupted` is called on Ctrl-C, and returns true if it has
+/// `source` rereads the settings. `interrupted` is called on Ctrl-C, and returns true if it has
 /// handled the signal. `ready` is called once, on the loop, when clients can be served. `firstStart` prepares a new cluster: it runs on
 /// a thread of its own once this node serves as master, and returns an error message or nil.
 package func runNode(
-    _ settings: NodeSettings, reload: (@Sendable () -> Result<NodeSettings, ConfigProblems>)?,
+    _ own: LoadedSettings, source: SettingsSource,
     firstStart: (@Sendable () -> String?)? = nil, interrupted: @escaping @Sendable () -> Bool = { false },
     ready: @escaping @Sendable (NodeEndpoint) -> Void
 ) -> Never {
     Restart.prepare()
+    let settings: NodeSettings = own.settings
     let log = NodeLog(level: settings.log.level.loggerLevel, json: settings.log.format == .json)
     for warning in settings.warnings + settings.database.unsupportedOptionWarnings { log.warning(warning) }
     // A core dump would contain the cluster secret and clients' credentials.
@@ -42,8 +44,9 @@ package func runNode(
     }
     LoopActor.queue.async {
         LoopActor.assumeIsolated {
-            if settings.role == .gateway { return GatewayProcess.begin(settings, log, reload) }
-            RunningProcess.begin(settings, log, reload, firstStart, interrupted, ready)
+            let reload: @Sendable () -> Result<NodeSettings, ConfigProblems> = { source.load().map(\.settings) }
+            if settings.role == .gateway { return GatewayProcess.begin(settings, log, source.hasFiles ? reload : nil) }
+            RunningProcess.begin(own, log, source, firstStart, interrupted, ready)
         }
     }
     dispatchMain()
@@ -68,7 +71,6 @@ package func runNode(
     private var operatorListener: Listener?
     private let mysql, masterPort, http: ProtocolListeners
     private let signals = Signals()
-    private let readSettings: (@Sendable () -> Result<NodeSettings, ConfigProblems>)?
     private var onReady: (@Sendable (NodeEndpoint) -> Void)?
     private var exitCode = ExitCode.stopped
     private var isRestarting = false
@@ -77,12 +79,14 @@ package func runNode(
     private var unadmittedTicks: Int = 0
 
     static func begin(
-        _ settings: NodeSettings, _ log: NodeLog, _ reload: (@Sendable () -> Result<NodeSettings, ConfigProblems>)?,
+        _ loaded: LoadedSettings, _ log: NodeLog, _ source: SettingsSource,
         _ firstStart: (@Sendable () -> String?)?, _ interrupted: @escaping @Sendable () -> Bool,
         _ ready: @escaping @Sendable (NodeEndpoint) -> Void
     ) {
         do {
-            let process = try RunningProcess(try SharedSecret.loadOrCreate(settings, log: log), log, reload)
+            var own: LoadedSettings = loaded
+            own.settings = try SharedSecret.loadOrCreate(own.settings, log: log)
+            let process = try RunningProcess(own, log, source)
             current = process
             process.firstStart = firstStart
             process.node.reporter.hasFirstStartWork = firstStart != nil
@@ -99,17 +103,19 @@ package func runNode(
         weak var node: Node?
     }
 
-    private init(_ settings: NodeSettings, _ log: NodeLog, _ reload: (@Sendable () -> Result<NodeSettings, ConfigProblems>)?) throws {
+    private init(_ own: LoadedSettings, _ log: NodeLog, _ source: SettingsSource) throws {
         loop = try LoopActor.makeLoop()
         self.log = log
-        readSettings = reload
-        let threads = try ClientThreads(settings)
         let door = NodeReference()
-        let (listener, directory, host) = try Self.claimPortAndDirectory(loop, settings, log, door)
+        let (listener, directory, host) = try Self.claimPortAndDirectory(loop, own.settings, log, door)
         self.listener = listener
-        let address = settings.advertisedAddress ?? NodeAddress(host: host, port: listener.port)
+        let address = own.settings.advertisedAddress ?? NodeAddress(host: host, port: listener.port)
+        let start: StartConfiguration = try StartConfiguration(own, source, directory, address: address.description)
+        let settings: NodeSettings = start.settings
+        NodeLog.setLevel(settings.log.level.loggerLevel)
+        let threads = try ClientThreads(settings)
         do throws(MembershipFileError) {
-            node = try Node(loop, threads, settings, directory, address: address.description, log: log)
+            node = try Node(loop, threads, start, directory, address: address.description, log: log)
         } catch {
             // A retry cannot fix an invalid member list, so that is a usage error.
             throw StartProblem(explanation: error.description, code: error.isSystemError ? ExitCode.failed : ExitCode.usage)
@@ -251,6 +257,7 @@ package func runNode(
     }
 
     func becameReady() {
+        node.configuration.startSucceeded()
         log.logAndAudit(
             "ready",
             ["role": node.context.isWitness ? "witness" : node.roles.current.statementRole.rawValue, "address": node.context.advertisedAddress])
@@ -260,7 +267,15 @@ package func runNode(
         if let address = NodeAddress(node.context.advertisedAddress) { onReady?(.address(NodeAddress(host: address.host, port: listener.port))) }
     }
 
+    func retryStart(after reason: String) -> Bool {
+        guard !node.context.isStopping, node.configuration.startFailed(reason) else { return false }
+        log.error("the node does not start with the cluster's new values, and restarts with the former ones", ["why": reason])
+        stop("a failed start", thenStarts: true)
+        return true
+    }
+
     func fail(_ reason: String) {
+        guard !retryStart(after: reason) else { return }
         LogWriter.standardError.write("ddbnode: \(reason)\n")
         exitCode = ExitCode.failed
         stop("failure")
@@ -271,23 +286,10 @@ package func runNode(
 
     func restart() throws(ReplyError) {
         guard !node.context.isStopping else { throw ReplyError(.shuttingDown, "this node is stopping already") }
-        if let obstacle = Restart.reasonCannotRestart ?? settingsErrorForRestart() {
+        if let obstacle = Restart.reasonCannotRestart ?? node.configuration.obstacleToRestart {
             throw ReplyError(.badRequest, "the node was not restarted, because it would not start again: \(obstacle)")
         }
         loop.after(milliseconds: Self.restartDelayMs) { [self] in if !node.context.isStopping { stop("restart", thenStarts: true) } }
-    }
-
-    private func settingsErrorForRestart() -> String? {
-        let new: NodeSettings
-        do throws(ConfigProblems) { new = try readSettings?().get() ?? node.context.settings } catch { return error.description }
-        guard new.cluster.secret != nil || !node.context.hasClusterSecret else { return "the cluster secret is missing" }
-        guard new.cluster.name == node.context.settings.cluster.name, new.id ?? node.context.id == node.context.id,
-            (new.role == .witness) == node.context.isWitness
-        else {
-            return "cluster.name, id or role do not match its data directory"
-        }
-        do throws(ClientCertificates.Problem) { try node.context.loadCertificates(new.tls) } catch { return error.description }
-        return nil
     }
 
     /// The arguments that keep an automatically chosen port across a restart, because the data directory may be named after it.
@@ -305,6 +307,7 @@ package func runNode(
             log.warning("stopped at once", ["signal": why])
             flushLogsAndExit(ExitCode.failed)
         }
+        node.configuration.startCancelled()
         if !thenStarts { ServiceNotifier.reportStopping() }
         listener.close()
         operatorListener?.close()
@@ -312,38 +315,19 @@ package func runNode(
         masterPort.close()
         node.stop(because: why) { [self] in
             log.notice("stopped")
+            if isRestarting, let code = Restart.serviceExitCode, samePortArguments.isEmpty { flushLogsAndExit(code) }
             if isRestarting { Restart.scheduleAtExit(adding: samePortArguments) }
             flushLogsAndExit(exitCode)
         }
     }
 
     private func reload(by cause: String) throws(ReplyError) -> AdminResult {
-        guard let readSettings else {
+        guard node.configuration.resolver.source.hasFiles else {
             let message = "nothing to reload: the node was started without --config"
             log.notice(message)
             throw ReplyError(.badRequest, message)
         }
-        let new: NodeSettings
-        do throws(ConfigProblems) { new = try readSettings().get() } catch { throw reportReloadFailure(error.description) }
-        guard new.cluster.secret != nil || !node.context.hasClusterSecret else {
-            throw reportReloadFailure(
-                "the cluster secret is missing\(new.cluster.secretFile.map { ": there is no file \($0)" } ?? "; name it as cluster.secretFile")")
-        }
-        do throws(ClientCertificates.Problem) { try node.context.loadCertificates(new.tls) } catch { throw reportReloadFailure(error.description) }
-        let difference = NodeSettings.changedKeys(from: node.context.settings, to: new)
-        let changed = AdminResult.commaSeparated(difference.changed)
-        let fixed = AdminResult.commaSeparated(difference.fixed)
-        NodeLog.setLevel(new.log.level.loggerLevel)
-        AuditLog.shared.setSizeLimit(bytesMax: new.log.auditBytesMax)
-        node.reload(new)
-        log.logAndAudit("configuration reloaded", ["changed": changed, "need_restart": fixed, "by": cause])
-        if !difference.fixed.isEmpty { log.warning("these changes need a restart", ["keys": fixed]) }
-        return .reloaded(changed: difference.changed, needRestart: difference.fixed)
-    }
-
-    private func reportReloadFailure(_ problems: String) -> ReplyError {
-        log.error("the configuration was not reloaded", ["problems": problems])
-        return ReplyError(.badRequest, "the configuration was not reloaded: \(problems)")
+        return try node.configuration.reload(by: cause)
     }
 }
 

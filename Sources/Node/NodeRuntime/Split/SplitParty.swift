@@ -44,7 +44,7 @@ import SystemIO
         let lastWrite: UInt64? = history.lastClientWrite(
             in: split, inheritedEnd: inheritedEnd, unwrittenThrough: context.directory.state.unwrittenThrough,
             lastClientCommit: context.appliedPosition.lastClientCommit)
-        return SplitClaim(epoch: master.epoch, ageMs: ageMs < 0 ? nil : ageMs, lastWrite: lastWrite, history: history)
+        return SplitClaim(epoch: master.epoch, ageMs: ageMs < 0 ? nil : ageMs, lastWrite: lastWrite, history: history).stated(for: split)
     }
 
     /// Leaves this node's side for that of `winner`. Returns false if that can't be stored, in which case the caller tries again.

@@ -16,7 +16,8 @@ struct DirectoryStore: ObjectStore {
 
     func put(_ name: String, _ bytes: [UInt8]) throws(OperationFailure) {
         // Without this check, objects would fill the local disk under the mount point of a share that has gone.
-        guard name == repositoryHeaderName || FileIO.exists(root + "/" + repositoryHeaderName) else {
+        let mayComeFirst: Bool = name == repositoryHeaderName || name.hasPrefix(ProbeObjects.prefix)
+        guard mayComeFirst || FileIO.exists(root + "/" + repositoryHeaderName) else {
             throw OperationFailure("the repository \(root) has disappeared; check that it is mounted")
         }
         let path: String = root + "/" + name

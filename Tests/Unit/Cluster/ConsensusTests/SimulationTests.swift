@@ -36,6 +36,11 @@ private func run(_ seed: UInt64, steps: Int, _ broken: BrokenRule? = nil) -> Sim
         #expect(runSeeds(.manual, count: 300, steps: 1000).relays > 10)
     }
 
+    @Test func `votes and the master move as the operator wishes, and commits need no slave without a vote`() {
+        let sum = runSeeds(.sites, count: 200, steps: 2000)
+        #expect(sum.siteHandovers > 20 && sum.demotions > 20)
+    }
+
     @Test func `a seed gives the same run each time`() {
         var stories: [[String]] = [[], []]
         for number in 0..<2 {

@@ -66,7 +66,7 @@ struct JoinTests {
 
     @Test func `the written configuration holds the cluster's settings and any text`() throws {
         func load(_ text: String) throws -> NodeSettings {
-            try NodeSettings.load(bytes: Array(text.utf8), source: nil, isOpenToOthers: false, flags: CommandLineFlags()).get()
+            try SettingsSource(file: nil).load(Array(text.utf8)).get().settings
         }
         let cluster = try load(
             #"{"role": "master", "replication": {"acks": "majority"}, "failover": {"electionTimeoutMs": 3000, "mayLoseWrites": true}}"#)

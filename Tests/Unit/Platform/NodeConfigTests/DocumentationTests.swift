@@ -40,7 +40,7 @@ import Testing
     }
 
     @Test func `the example is valid, silent, and all defaults but for one option`() throws {
-        var settings = try NodeSettings.load(file: "\(Self.root)/node.json.example", flags: CommandLineFlags()).get()
+        var settings = try SettingsSource(file: "\(Self.root)/node.json.example", flags: CommandLineFlags()).load().map(\.settings).get()
         #expect(settings.warnings == [])
         #expect(settings.database.options == [DatabaseOption(name: "innodb_buffer_pool_size", value: "256M")])
         settings.database.options = []

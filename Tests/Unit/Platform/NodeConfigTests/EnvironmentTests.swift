@@ -7,8 +7,7 @@ struct EnvironmentTests {
     private func load(_ variables: [String: String], file: String = #"{"role": "master"}"#, flags: CommandLineFlags = CommandLineFlags())
         -> Result<NodeSettings, ConfigProblems>
     {
-        NodeSettings.load(
-            bytes: Array(file.utf8), source: "node.json", isOpenToOthers: false, flags: flags, environment: EnvironmentVariables(variables))
+        SettingsSource(file: "node.json", flags: flags, environment: EnvironmentVariables(variables)).load(Array(file.utf8)).map(\.settings)
     }
 
     private func problems(_ variables: [String: String], file: String = #"{"role": "master"}"#) -> String {

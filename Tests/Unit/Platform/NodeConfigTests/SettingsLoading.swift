@@ -9,7 +9,7 @@ func load(_ text: String? = nil, isOpenToOthers: Bool = false, _ set: (inout Com
     var flags = CommandLineFlags()
     set(&flags)
     let source = text == nil ? nil : "node.json"
-    return NodeSettings.load(bytes: text.map { Array($0.utf8) }, source: source, isOpenToOthers: isOpenToOthers, flags: flags)
+    return SettingsSource(file: source, flags: flags).load(text.map { Array($0.utf8) }, isOpenToOthers: isOpenToOthers).map(\.settings)
 }
 
 /// What is wrong with `text`, a line each.

@@ -109,7 +109,7 @@ import Testing
     @Test func `a missing file is a problem, and no file is read unless it is named`() {
         var flags = CommandLineFlags()
         flags.nodeID = "0"
-        guard case .failure(let problems) = NodeSettings.load(file: "/nowhere/node.json", flags: flags) else {
+        guard case .failure(let problems) = SettingsSource(file: "/nowhere/node.json", flags: flags).load().map(\.settings) else {
             Issue.record("loaded")
             return
         }
@@ -117,7 +117,7 @@ import Testing
     }
 
     @Test func `a folder is no file`() {
-        guard case .failure(let problems) = NodeSettings.load(file: "/tmp", flags: CommandLineFlags()) else {
+        guard case .failure(let problems) = SettingsSource(file: "/tmp", flags: CommandLineFlags()).load().map(\.settings) else {
             Issue.record("loaded")
             return
         }
@@ -126,9 +126,9 @@ import Testing
 
     @Test func `a file is read from the disk, up to its limit`() throws {
         let file = try TemporaryFile("{\"role\": \"master\"}")
-        #expect(try NodeSettings.load(file: file.path, flags: CommandLineFlags()).get().role == .master)
+        #expect(try SettingsSource(file: file.path, flags: CommandLineFlags()).load().map(\.settings).get().role == .master)
         let large = try TemporaryFile(String(repeating: " ", count: 1 << 20) + "{}")
-        guard case .failure(let problems) = NodeSettings.load(file: large.path, flags: CommandLineFlags()) else {
+        guard case .failure(let problems) = SettingsSource(file: large.path, flags: CommandLineFlags()).load().map(\.settings) else {
             Issue.record("loaded")
             return
         }
@@ -162,7 +162,7 @@ import Testing
     }
 
     @Test func `what a reload can change is what can change without harm`() {
-        let wholeSections = ["limits", "session", "outcomes", "verify", "shutdown", "pool", "events"]
+        let wholeSections = ["limits", "session", "outcomes", "verify", "shutdown", "pool", "events", "backup"]
         let single = [
             "log.level", "replication.ackTimeoutMs", "replication.heartbeatMs", "replication.peerTimeoutMs", "replication.journalBytesMax",
             "replication.sendBufferBytes",
@@ -172,6 +172,7 @@ import Testing
             "failover.databaseTimeoutMs", "mysql.multiStatements", "tls.clients", "tls.certificate", "tls.key", "tls.authorities", "tls.revocations",
             "tls.operators", "tls.version", "tls.ciphers", "tls.groups", "log.auditBytesMax", "cluster.secret", "cluster.secretFile",
             "cluster.formerSecretFile", "log.slowMs", "http.tags", "gateway.key", "gateway.keyFile", "http.plainProbes", "database.memoryBytes",
+            "site", "failover.votes", "failover.preferredSite", "failover.preferredSiteWaitMs",
         ]
         for key in SettingKey.all {
             let section = String(key.path.prefix { $0 != "." })

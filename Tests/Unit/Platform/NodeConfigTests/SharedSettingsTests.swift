@@ -14,9 +14,7 @@ struct SharedSettingsTests {
         #expect(sections.count == 7)
         var read: [String: String] = [:]
         for text in sections {
-            let loaded = try NodeSettings.load(
-                bytes: Array(("{\"role\": \"master\", " + text.dropFirst()).utf8), source: nil, isOpenToOthers: false, flags: CommandLineFlags()
-            ).get()
+            let loaded = try load("{\"role\": \"master\", " + text.dropFirst()).get()
             read.merge(loaded.sharedSettingsJSON) { $1 }
             if loaded.backup.repository != nil { #expect(loaded.backup.repository == settings.backup.repository) }
         }

@@ -1,0 +1,137 @@
+import AdminAPI
+import Console
+import Digests
+import Glibc
+package import NodeConfig
+import SystemIO
+import Telemetry
+
+/// `ddbnode backup enable`: proves a repository on every node, gives it to the cluster, and runs a first backup and drill.
+package struct BackupEnabler {
+    private static let fileBytesMax: Int = 64 << 10
+
+    private let client: ClusterClient
+    private let terminal: Terminal
+    /// Its paths are those of this machine.
+    private let wanted: BackupSettings
+    /// The store's secret key, if no file has it.
+    package var secretKey: String?
+    /// Further keys to set with the repository.
+    package var schedules: [String: String?] = [:]
+
+    package init(_ client: ClusterClient, _ terminal: Terminal, _ wanted: BackupSettings) {
+        self.client = client
+        self.terminal = terminal
+        self.wanted = wanted
+    }
+
+    private var location: String { wanted.repository ?? "" }
+
+    package func run() throws(CommandFailure) {
+        let writer: ConfigWriter = try ConfigWriter(client)
+        try writer.cluster.requireAllNodes { !$0.isWitness }
+        guard let master = writer.cluster.master?.id else {
+            throw CommandFailure("the cluster has no master now", .unavailable)
+        }
+        let isInUse: Bool = writer.reports[master]?[ClusterKeys.repository]?.value == location
+        let (key, isNew): ([UInt8]?, Bool) = try chooseKey(of: master, isInUse: isInUse)
+        let changes: String = try writer.stamped(try entries(key: key))
+        let nodes: [Int] = writer.cluster.members.filter { !$0.isWitness }.map(\.id)
+        try prove(changes, on: nodes)
+        terminal.say("The test of \(location) has passed on \(nodeList(nodes)).")
+        if isNew, let key, let path = wanted.keyFile { try createSecretFile(path, key) }
+        let keyPath: String? = try writer.store(.setBackup(changes: changes), terminal)[master]?["backup.keyFile"]?
+            .value
+        let copy: String? = key == nil ? nil : wanted.keyFile ?? keyPath.map { "\($0) on node \(master)" }
+        terminal.say(
+            copy.map {
+                "Every node has the key. Keep a copy of \($0) outside the cluster: nothing can be restored without it."
+            }
+                ?? "The repository stays unencrypted. A new location would get a key.")
+        do throws(CommandFailure) { try BackupClient(client, terminal).prove() } catch {
+            throw CommandFailure(
+                "backups are turned on, but \(error.message)\nCorrect that, and run the command again.")
+        }
+        terminal.result(
+            ["The repository has a base backup, and a drill has restored it. Backups are on."],
+            json: .object([
+                ("repository", .text(location)), ("encrypted", .boolean(key != nil)),
+                ("key_file", .text(key == nil ? nil : wanted.keyFile ?? keyPath)),
+                ("nodes", .list(nodes.map { .number($0) })),
+            ]))
+    }
+
+    /// - Returns: the key, and whether `--key-file` has yet to be written.
+    private func chooseKey(of master: Int, isInUse: Bool) throws(CommandFailure) -> ([UInt8]?, Bool) {
+        if let path = wanted.keyFile, FileIO.exists(path) { return (try read(path), false) }
+        let existing: [UInt8]? = try client.run(ConfigRequest.backupKey.command, on: master)["key"].flatMap {
+            Digests.decodedBase64($0)
+        }
+        guard existing == nil, !isInUse else { return (existing, true) }
+        return (try randomSecret() + [0x0A], true)
+    }
+
+    /// Every key gets an entry, so that nothing remains of an earlier repository.
+    private func entries(key: [UInt8]?) throws(CommandFailure) -> [String: String?] {
+        let secret: [UInt8]? = try wanted.secretKeyFile.map(read) ?? secretKey.map { Array(($0 + "\n").utf8) }
+        let access: [String: String?] = [
+            ClusterKeys.repository: location, "backup.endpoint": wanted.endpoint, "backup.region": wanted.region,
+            "backup.accessKeyId": wanted.accessKeyID, "backup.serverSideEncryption": wanted.serverSideEncryption,
+            "backup.addressing": wanted.addressing == .auto ? nil : wanted.addressing.rawValue,
+            "backup.kmsKeyId": wanted.kmsKeyID, "backup.keyFile": key.map(Digests.base64),
+            "backup.secretKeyFile": secret.map(Digests.base64),
+            "backup.caFile": try wanted.caFile.map(read).map(Digests.base64),
+        ]
+        return access.merging(schedules.filter { $0.value != nil }) { $1 }
+    }
+
+    private func read(_ path: String) throws(CommandFailure) -> [UInt8] {
+        let bytes: [UInt8]?
+        do throws(SystemError) { bytes = try FileIO.readAll(path, bytesMax: Self.fileBytesMax) } catch {
+            let reason: String = error.code == EFBIG ? "it has more than \(Self.fileBytesMax >> 10) KiB" : error.reason
+            throw CommandFailure("\(path) cannot be read: \(reason)", .usage)
+        }
+        guard let bytes, !bytes.isEmpty else { throw CommandFailure("\(path) is missing or empty", .usage) }
+        return bytes
+    }
+
+    private func prove(_ changes: String, on nodes: [Int]) throws(CommandFailure) {
+        let token: UInt64 = .random(in: 0 ... .max)
+        func send(_ step: RepositoryProbe.Step, to node: Int) throws(CommandFailure) -> String? {
+            let probe: RepositoryProbe = RepositoryProbe(step, token: token, nodes: nodes)
+            return try client.run(ConfigRequest.probeBackup(changes: changes, probe).command, on: node)["key"]
+        }
+        var keys: [Int: String] = [:]
+        defer { for node in keys.keys { _ = try? send(.remove, to: node) } }
+        for step in [RepositoryProbe.Step.write, .read] {
+            var failures: [String] = []
+            for node in nodes {
+                terminal.progress("testing the repository on node \(node)")
+                do throws(CommandFailure) { keys[node] = try send(step, to: node) } catch {
+                    failures.append("Node \(node): \(error.message)")
+                }
+            }
+            guard failures.isEmpty else {
+                let head: String = "nothing was changed, because not every node can use \(location)"
+                throw CommandFailure(([head] + failures + advice(for: failures.joined())).joined(separator: "\n"))
+            }
+        }
+        guard Set(keys.values).count > 1 else { return }
+        throw CommandFailure(
+            "nothing was changed, because the nodes' own configurations give them different keys; "
+                + "take backup.keyFile out of them, and reload the nodes")
+    }
+
+    private func advice(for errors: String) -> [String] {
+        guard location.hasPrefix("/") else { return [] }
+        if errors.contains("Read-only file system") {
+            return [
+                "Mount the share. If it is mounted, the service's sandbox protects the path: run ddbnode backup allow "
+                    + "\(location) as root on each machine, and then ddbnode restart --rolling."
+            ]
+        }
+        return errors.contains("Permission denied")
+            ? ["Mount the share on each machine, and give the directory to the node's user: chown ddbnode: \(location)"]
+            : []
+    }
+}

@@ -1,0 +1,177 @@
+import AdminAPI
+import Maintenance
+import NodeConfig
+import Telemetry
+
+/// `ddbnode config`.
+package struct ConfigClient {
+    private typealias Row = (node: Int, setting: ConfigReport.Setting)
+
+    private let terminal: Terminal
+    private let writer: ConfigWriter
+
+    package init(_ client: ClusterClient, _ terminal: Terminal) throws(CommandFailure) {
+        self.terminal = terminal
+        writer = try ConfigWriter(client)
+    }
+
+    /// The settings of the node with the latest copy.
+    private var newest: [ConfigReport.Setting] {
+        writer.reports.max { ($0.value.version, $1.key) < ($1.value.version, $0.key) }?.value.settings ?? []
+    }
+
+    /// A witness counts only for the keys that it has a state about, because it uses few of them.
+    private func rows(of key: String, in reports: [Int: ConfigReport]) -> [Row] {
+        reports.sorted { $0.key < $1.key }.compactMap { id, report in
+            let setting: ConfigReport.Setting = report[key] ?? ConfigReport.Setting(key, origin: "built-in")
+            return writer.cluster.member(id)?.isWitness == true && setting.state == .applied ? nil : (id, setting)
+        }
+    }
+
+    // MARK: Reading
+
+    /// Lists the cluster's values, or only the server options among them.
+    package func list(onlyOptions: Bool) {
+        let values: [(String, String)] = newest.compactMap { setting in setting.clusterValue.map { (setting.key, $0) } }
+            .filter { !onlyOptions || ClusterKeys.option(in: $0.0) != nil }
+        let lines: [String] =
+            values.isEmpty
+            ? [
+                "The cluster has no \(onlyOptions ? "server options" : "values") of its own. ddbnode config set adds one."
+            ]
+            : StatusScreen.table(["KEY", "VALUE"], values.map { [$0, $1] })
+        terminal.result(
+            lines, json: .object([("configuration", .object(values.map { ($0, JSONValueTree(inferredFrom: $1)) }))]))
+    }
+
+    /// Prints the cluster's value, else the one that all nodes have, else that of each node.
+    package func show(_ key: String) {
+        let found: [Row] = rows(of: key, in: writer.reports)
+        let clusterValue: String? = newest.first { $0.key == key }?.clusterValue
+        let isCommon: Bool = Set(found.map(\.setting.value)).count == 1
+        let value: String? = clusterValue ?? (isCommon ? found.first?.setting.value : nil)
+        let unset: [String] = isCommon ? ["No node sets \(key), so MariaDB's default applies."] : table(found)
+        terminal.result(
+            value.map { [$0] } ?? unset,
+            json: .object([
+                ("key", .text(key)), ("value", JSONValueTree(inferredFrom: value)),
+                ("cluster_value", JSONValueTree(inferredFrom: clusterValue)), ("nodes", .list(found.map(json))),
+            ]))
+        guard value != nil else { return }
+        for (node, setting) in found where setting.state != .applied {
+            terminal.warn("node \(node) runs with \(setting.value ?? "the default"): \(remark(setting))")
+        }
+    }
+
+    /// Returns the exit code.
+    package func diff() -> Int32 {
+        let keys: Set<String> = Set(writer.reports.values.flatMap { $0.settings.map(\.key) })
+        let found: [Row] = keys.sorted().flatMap { key -> [Row] in
+            let all: [Row] = rows(of: key, in: writer.reports)
+            let isShared: Bool =
+                ClusterKeys.isSettable(key) || NodeSettings.sharedKeys.contains(key) && !ClusterKeys.isFile(key)
+            let differs: Bool = isShared && Set(all.map { [$0.setting.value, $0.setting.clusterValue] }).count > 1
+            return differs ? all : all.filter { $0.setting.state != .applied }
+        }
+        let refused: [(Int, String)] = writer.reports.sorted { $0.key < $1.key }.compactMap { id, report in
+            report.reloadError.map { (id, $0) }
+        }
+        let unasked: [Int] = writer.cluster.members.map(\.id).filter { writer.reports[$0] == nil }
+        let notes: [String] =
+            refused.flatMap {
+                ["The last reload of node \($0) was refused:"] + $1.split(separator: "\n").map { "  " + $0 }
+            }
+            + (unasked.isEmpty ? [] : ["The configuration of \(nodeList(unasked)) could not be read."])
+        let isEqual: Bool = found.isEmpty && notes.isEmpty
+        terminal.result(
+            isEqual
+                ? ["All nodes run with the same configuration."]
+                : Array([found.isEmpty ? [] : table(found), notes].filter { !$0.isEmpty }.joined(separator: [""])),
+            json: .object([
+                ("differences", .list(found.map(json))), ("unanswered", .list(unasked.map { .number($0) })),
+                ("refused_reloads", .list(refused.map { .object([("node", .number($0)), ("error", .text($1))]) })),
+            ]))
+        return isEqual ? 0 : 1
+    }
+
+    private func table(_ rows: [Row]) -> [String] {
+        StatusScreen.table(
+            ["KEY", "CLUSTER", "NODE", "VALUE", "REMARK"],
+            rows.map { [$1.key, $1.clusterValue, "\($0)", $1.value, remark($1)] })
+    }
+
+    private func remark(_ setting: ConfigReport.Setting) -> String {
+        switch setting.state {
+        case .applied: Self.place(setting.origin).map { "from \($0)" } ?? "the built-in default"
+        case .pending: "a restart is pending, which gives it \(setting.nextValue ?? "the default")"
+        case .overridden: "\(Self.place(setting.origin) ?? setting.origin) overrides the cluster"
+        case .refused: "it cannot use the cluster's value: \(setting.reason ?? "-")"
+        case .failed: "it did not start with the cluster's value: \(setting.reason ?? "-")"
+        }
+    }
+
+    static func place(_ origin: String) -> String? {
+        switch SettingOrigin(rawValue: origin) {
+        case .builtIn, nil: nil
+        case .defaults: "the defaults in its file"
+        case .cluster: "the cluster"
+        case .file: "its own file"
+        case .environment: "its environment"
+        case .flag: "its command line"
+        }
+    }
+
+    private func json(_ row: Row) -> JSONValueTree {
+        .object([
+            ("key", .text(row.setting.key)), ("node", .number(row.node)),
+            ("value", JSONValueTree(inferredFrom: row.setting.value)),
+            ("next_value", JSONValueTree(inferredFrom: row.setting.nextValue)),
+            ("cluster_value", JSONValueTree(inferredFrom: row.setting.clusterValue)),
+            ("origin", .text(row.setting.origin)), ("state", .text(row.setting.state.rawValue)),
+            ("reason", .text(row.setting.reason)),
+        ])
+    }
+
+    // MARK: Changing
+
+    /// - Parameter changes: nil removes the cluster's value.
+    package func change(_ changes: [String: String?]) throws(CommandFailure) {
+        let reports: [Int: ConfigReport] = try writer.apply(changes, terminal)
+        var lines: [String] = []
+        var pending: Set<Int> = []
+        var all: [Row] = []
+        for (key, value) in changes.sorted(by: { $0.key < $1.key }) {
+            let found: [Row] = rows(of: key, in: reports)
+            all += found
+            lines.append(value.map { "The cluster's \(key) is \($0)." } ?? "The cluster has no value for \(key).")
+            let applied: [Int] = found.filter { $0.setting.state == .applied }.map(\.node)
+            if !applied.isEmpty { lines.append("That is in effect on \(nodeList(applied)).") }
+            for (node, setting) in found where setting.state != .applied {
+                if setting.state == .pending {
+                    pending.insert(node)
+                } else {
+                    lines.append("Node \(node) keeps \(setting.value ?? "the default"), because \(remark(setting)).")
+                }
+            }
+        }
+        if !pending.isEmpty {
+            lines.append("A restart is needed on \(nodeList(Array(pending))); run ddbnode restart --rolling.")
+        }
+        if changes["pool.connectionsMax"] != nil {
+            lines.append("A pool that has grown by more than 384 since a node's start needs ddbnode restart --rolling.")
+        }
+        if !writer.absentNodes.isEmpty {
+            lines.append("The change reaches \(nodeList(writer.absentNodes)) at the next contact with the master.")
+        }
+        if let site = changes[ClusterKeys.preferredSite] ?? nil, !writer.cluster.siteNames.contains(site) {
+            terminal.warn(
+                "no node is in site \(site); the sites are \(writer.cluster.siteNames.joined(separator: ", "))")
+        }
+        terminal.result(
+            lines,
+            json: .object([
+                ("nodes", .list(all.map(json))), ("need_restart", .list(pending.sorted().map { .number($0) })),
+                ("unanswered", .list(writer.absentNodes.map { .number($0) })),
+            ]))
+    }
+}

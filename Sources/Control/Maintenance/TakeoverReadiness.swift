@@ -1,0 +1,66 @@
+import AdminAPI
+import Telemetry
+
+/// The rules of `ddbnode doctor` that ask whether a node could do everything that the master does now.
+struct TakeoverReadiness {
+    let node: Int
+    let facts: Inspection
+    /// Nil if the master is unknown, or is this node.
+    let master: Inspection?
+
+    var findings: [Diagnosis.Finding] { obstacles + missingFeatures }
+
+    private func finding(_ check: String, _ message: String, _ fix: String) -> Diagnosis.Finding {
+        Diagnosis.Finding(check: check, nodes: [node], message: message, fix: fix)
+    }
+
+    private var obstacles: [Diagnosis.Finding] {
+        let keys: Set<String> = Set([facts, master].compactMap { $0?[.fingerprint, "backup"] })
+        let backup: String? = facts[.obstacle, "backup"] ?? (keys.count > 1 ? "its key is not the master's" : nil)
+        let all: [Diagnosis.Finding?] = [
+            backup.map {
+                finding(
+                    "backup", "Node \(node) cannot make backups: \($0).",
+                    "Correct that, and run ddbnode backup enable, which gives every node the key and tests it.")
+            },
+            facts[.obstacle, "restart"].map {
+                finding(
+                    "configuration", "Node \(node) would not start again: \($0).",
+                    "Correct its configuration, which ddbnode check-config validates, and reload it.")
+            },
+            facts[.obstacle, "secret"].map {
+                finding(
+                    "secret", "The configuration of node \(node) still has the secret from before a rotation.",
+                    "Give it the contents of \($0) as its secret, and reload it.")
+            },
+        ]
+        return all.compactMap(\.self)
+    }
+
+    private var missingFeatures: [Diagnosis.Finding] {
+        guard facts[.configurationVersion] != nil else { return [] }
+        let isSurveyed: Bool = facts[.keylessTableCount] != nil
+        return (master?.all(.feature) ?? []).filter { facts[.feature, $0.name] == nil }.compactMap { name, kind in
+            switch kind {
+            case "plugin":
+                !isSurveyed
+                    ? nil
+                    : finding(
+                        "takeover-plugin", "Node \(node) lacks the plugin \(name), which the master has.",
+                        "Add it to plugin_load_add in that node's database.options, and run ddbnode restart \(node).")
+            case "program":
+                finding(
+                    "takeover-program", "Node \(node) lacks \(name), so it can neither send nor take a snapshot.",
+                    "Install it: apt-get install \(name).")
+            case _ where name == "backup.repository":
+                finding(
+                    "takeover-backup", "Node \(node) has no backup settings, so backups stop if it becomes master.",
+                    "Run ddbnode backup enable with the master's repository.")
+            default:
+                finding(
+                    "takeover-setting", "Node \(node) lacks \(name), which the master has.",
+                    "Set \(name) in that node's configuration, and run ddbnode restart \(node).")
+            }
+        }
+    }
+}

@@ -1,0 +1,83 @@
+import AdminAPI
+import ClusterConfig
+import ClusterModel
+import DataDirectory
+import Digests
+import EventLoop
+import NodeConfig
+import NodeCore
+import SystemIO
+
+/// Implements `.rotate`.
+@LoopActor struct CredentialRotation {
+    let context: NodeContext
+    let keeper: ConfigurationKeeper
+    let gateways: GatewayService
+
+    private var directory: String { context.directory.path }
+
+    /// The file in which a node leaves the new secret if it cannot write it into its configuration.
+    static func copyPath(in directory: String) -> String { directory + "/secret" }
+
+    func perform(_ action: RotationAction, _ message: String) throws(ReplyError) -> AdminResult {
+        let rows: [[String?]] = action == .certificate ? try renewCertificate() : try rotateSecret(action, message)
+        return .table(AdminTable(["name", "value"], rows))
+    }
+
+    private func renewCertificate() throws(ReplyError) -> [[String?]] {
+        let generated: String = ClientCertificates.generatedCertificatePath(in: directory)
+        if let obstacle = keeper.obstacleToRestart { throw ReplyError(.badRequest, "its configuration has an error: \(obstacle)") }
+        FileIO.removeIfPresent(generated)
+        try keeper.reload(by: "an operator's command")
+        let tls: TLSSettings = context.settings.tls
+        guard tls.clientEncryption != .off else { return [["certificate", "none"]] }
+        return [
+            ["certificate", tls.certificatePath == nil ? "generated" : "reloaded"], ["file", tls.certificatePath ?? generated],
+            ["days_left", context.certificateDaysLeft.map(String.init)],
+        ]
+    }
+
+    private func rotateSecret(_ action: RotationAction, _ message: String) throws(ReplyError) -> [[String?]] {
+        guard let bytes = RotationAction.encodedSecret(in: message).flatMap({ Digests.decodedBase64($0) }), bytes == Secret.trimming(bytes),
+            (16...Secret.bytesMax).contains(bytes.count)
+        else { throw ReplyError(.badRequest, "the new secret must have 16 to \(Secret.bytesMax) bytes") }
+        let new: Secret = Secret(bytes: bytes)
+        let cluster: ClusterSettings
+        do throws(ConfigProblems) { cluster = try keeper.resolver.source.load().get().settings.cluster } catch {
+            throw ReplyError(.badRequest, "its configuration has an error: \(error)")
+        }
+        guard let configured = cluster.secret, context.hasClusterSecret else { throw ReplyError(.badRequest, "it has no secret to rotate") }
+        guard cluster.formerSecretFile == nil else {
+            throw ReplyError(.badRequest, "it is in a rotation by hand; take cluster.formerSecretFile out of its configuration first")
+        }
+        var state: RotatedSecret
+        do throws(ConfigurationFailure) { state = RotatedSecret(configured: configured, stored: try RotatedSecret(in: directory)) } catch {
+            throw ReplyError(.notReady, error.description)
+        }
+        if action == .accept {
+            state.accept(new)
+        } else if !(action == .use ? state.use(new) : state.retire(allBut: new)) {
+            throw ReplyError(.notReady, "another rotation has begun on it")
+        }
+        do throws(SystemError) { try state.store(in: directory) } catch { throw ReplyError(.notReady, "the secret cannot be stored: \(error)") }
+        let rows: [[String?]] = action == .retire ? try replaceConfigured(cluster, with: state) : []
+        try keeper.reload(by: "the rotation of the secret")
+        return rows + [["gateways_waiting", "\(gateways.countAwaitingKey)"]]
+    }
+
+    /// Returns a row that names the copy of the secret if the configuration still has the former one.
+    private func replaceConfigured(_ cluster: ClusterSettings, with state: RotatedSecret) throws(ReplyError) -> [[String?]] {
+        let copy: String = Self.copyPath(in: directory)
+        if let path = cluster.secretFile, !cluster.usesSharedSecretFile, (try? state.write(toSecretFile: path)) != nil {
+            [RotatedSecret.path(in: directory), copy].forEach(FileIO.removeIfPresent)
+            return []
+        }
+        do throws(SystemError) {
+            try TextFile.replace(copy, with: "")
+            try state.write(toSecretFile: copy)
+        } catch {
+            throw ReplyError(.notReady, "the secret cannot be stored: \(error)")
+        }
+        return [["copy", copy]]
+    }
+}
