@@ -47,7 +47,10 @@ struct EnableBackupCommand: ParsableCommand {
         (settings.serverSideEncryption, settings.kmsKeyID) = (credentials.serverSideEncryption, credentials.kmsKeyId)
         store.apply(to: &settings)
         // The service does not have this shell's variables. A system's whole list of CAs is on every node already.
-        settings = settings.completed(by: ProcessEnvironment.all.filter { $0.key.hasPrefix("AWS_") })
+        settings = settings.completed(by: ProcessEnvironment.all)
+        if store.caFile == nil, let path = settings.caFile, (try? FileIO.readAll(path, bytesMax: ClusterKeys.fileBytesMax)) == nil {
+            settings.caFile = nil
+        }
         let keys: (id: String, secret: String)? =
             settings.isInBucket && settings.secretKeyFile == nil ? settings.lastingKeys(in: ProcessEnvironment.all) : nil
         settings.accessKeyID = settings.accessKeyID ?? keys?.id

@@ -34,9 +34,12 @@ struct Review: Sendable {
         self.environment = environment
         let timely: [History.Base] = bases.filter { !$0.isFromFuture }.sorted { $0.time < $1.time }
         let recorded: ServerEnvironment? = timely.last?.environment
+        // A restored cluster applies the recorded retention, and must not delete what a longer one has kept.
+        let hasOtherRetention: Bool =
+            recorded.map { $0.nodeSettings["backup.keep"] != environment.nodeSettings["backup.keep"] } ?? false
         contents = HistoryContents(
             baseTimes: timely.map(\.time), lastDrill: history.lastDrill(),
-            isOutdated: recorded?.replaysLike(environment) == false)
+            isOutdated: recorded?.replaysLike(environment) == false || hasOtherRetention)
         formerSeries = recorded?.series == environment.series ? nil : recorded?.series
     }
 }

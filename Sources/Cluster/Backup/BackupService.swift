@@ -49,12 +49,15 @@ package import Telemetry
     private var pin: RetentionPin?
     /// The service belongs to one repository. When the settings name another, the node retires it and makes a new one.
     private let initialSettings: BackupSettings
+    /// The retention at the last reload. A change needs a review, which records it in a base backup.
+    private var keep: String
     private var isRetired: Bool = false
 
     package init(_ context: NodeContext, delegate: any BackupDelegate) {
         self.context = context
         self.delegate = delegate
         initialSettings = context.settings.backup
+        keep = initialSettings.keep
         guard isConfigured else { return }
         _ = ServerEnvironment.systemTimeZone
         jobs.removeScratchFiles(access)
@@ -87,7 +90,11 @@ package import Telemetry
 
     /// Stops all work if the node's settings no longer name this service's repository. Returns true if it has.
     package func retireIfOutdated() -> Bool {
-        guard !settings.hasSameAccess(as: initialSettings) else { return false }
+        guard !settings.hasSameAccess(as: initialSettings) else {
+            if archive != nil, settings.keep != keep { machine.retryRequested() }
+            keep = settings.keep
+            return false
+        }
         perform([.stopArchiver])
         pin.take()?.release()
         isRetired = true

@@ -48,8 +48,7 @@ package struct OperationRunner {
             terminal.say("[\(index + 1)/\(plan.steps.count)] \(step.sentence)")
             do throws(CommandFailure) {
                 if request == .rollingRestart { try waitUntilWorking(before.members.map(\.id)) }
-                try perform(
-                    step, mayRestartMaster: !plan.steps.contains { if case .switchover = $0 { true } else { false } })
+                try perform(step, of: plan)
             } catch {
                 let left = plan.steps.count - index - 1
                 throw CommandFailure(error.message + (left > 0 ? "\nThe remaining steps (\(left)) were not run." : ""))
@@ -95,7 +94,9 @@ package struct OperationRunner {
         return node
     }
 
-    private func perform(_ step: OperationPlan.Step, mayRestartMaster: Bool) throws(CommandFailure) {
+    private func perform(_ step: OperationPlan.Step, of plan: OperationPlan) throws(CommandFailure) {
+        let mayRestartMaster: Bool = !plan.steps.contains { if case .switchover = $0 { true } else { false } }
+        let followsPromotion: Bool = plan.steps.contains { if case .promote = $0 { true } else { false } }
         let cluster = try client.overview()
         switch step {
         case .switchover(let from, let to):
@@ -111,16 +112,18 @@ package struct OperationRunner {
             if try client.run(isSiteLost ? .promoteAfterSiteLoss : .promote(force: force), on: id)["lost"] != nil {
                 terminal.warn("acknowledged writes may have been lost")
             }
-        case .setVote(let id, let votes): try setVote(of: id, to: votes)
-        case .preferSite(let site): try ConfigWriter(client).apply([ClusterKeys.preferredSite: site], terminal)
+        case .setVote(let id, let votes): try setVote(of: id, to: votes, followsPromotion: followsPromotion)
+        case .preferSite(let site):
+            try ConfigWriter(client, outbidsOtherSide: followsPromotion).apply(
+                [ClusterKeys.preferredSite: site], terminal)
         case .remove(let id): try client.run(.remove(nodeID(id)), on: cluster.master?.id ?? cluster.reportedBy)
         case .rebuild(let id): try rebuild(id, cluster)
         case .restart(let id):
             guard mayRestartMaster || cluster.master?.id != id else {
                 throw CommandFailure("node \(id) has become master meanwhile; run the command again")
             }
-            try restart(id, cluster)
-            try withdrawFailedValues(of: id)
+            guard let node = cluster.member(id) else { throw CommandFailure("node \(id) has been removed meanwhile") }
+            try restartWithNewValues(node, cluster)
         case .pause: try client.run(.pause, on: cluster.master?.id ?? cluster.reportedBy)
         case .acknowledge:
             let unanswered: String = try client.run(.acknowledge, on: cluster.reportedBy)["unanswered"] ?? "-"
@@ -147,38 +150,28 @@ package struct OperationRunner {
         }
     }
 
-    /// A value that no node has started with is withdrawn, so that no further node tries it.
-    private func withdrawFailedValues(of id: Int) throws(CommandFailure) {
-        guard try client.overview().member(id)?.hasClusterConfiguration == true,
-            case let failed = try client.configReport(.get, on: id).settings.filter({ $0.state == .failed }),
-            let reason = failed.first?.reason
-        else { return }
-        let values: String = failed.map { "\($0.key)=\($0.clusterValue ?? "(unset)")" }.joined(separator: ", ")
-        let outcome: String =
-            "node \(id) did not start with \(values), and runs with its former configuration: \(reason)"
-        let writer: ConfigWriter = try ConfigWriter(client)
-        let unproven: [ConfigReport.Setting] = failed.filter { setting in
-            !writer.reports.values.contains { report in
-                report[setting.key].map { $0.state == .applied && $0.origin == SettingOrigin.cluster.rawValue } ?? false
-            }
+    private func restartWithNewValues(_ node: ClusterOverview.Member, _ before: ClusterOverview) throws(CommandFailure)
+    {
+        let withdrawal: Withdrawal = try Withdrawal(client, terminal, of: node)
+        do throws(CommandFailure) { try restart(node.id, before) } catch {
+            guard let report = try withdrawal.withdrawNewValues(after: error) else { throw error }
+            let isBack: Bool = (try? restart(node.id, client.overview())) != nil
+            let outcome: String =
+                isBack ? "works again after another restart" : "still does not work; see ddbnode status"
+            throw CommandFailure("\(error.message)\n\(report) Node \(node.id) \(outcome).")
         }
-        guard !unproven.isEmpty else {
-            return terminal.warn("\(outcome); other nodes run with it, so give this one its own value in its file")
-        }
-        do throws(CommandFailure) {
-            try writer.apply(Dictionary(uniqueKeysWithValues: unproven.map { ($0.key, $0.provenValue) }), terminal)
-        } catch {
-            throw CommandFailure("\(outcome)\nUndo that with ddbnode config, which has failed now: \(error.message)")
-        }
-        throw CommandFailure("\(outcome)\nThe change of \(unproven.map(\.key).joined(separator: ", ")) is withdrawn.")
+        try withdrawal.checkRestartedNode()
     }
 
-    private func setVote(of id: Int, to votes: Bool) throws(CommandFailure) {
-        let writer: ConfigWriter = try ConfigWriter(client)
+    private func setVote(of id: Int, to votes: Bool, followsPromotion: Bool) throws(CommandFailure) {
+        let writer: ConfigWriter = try ConfigWriter(client, outbidsOtherSide: followsPromotion)
         let changes: String = try writer.stamped([NodeEntry.votes.key(of: id): "\(votes)"])
         if let setting = try writer.check(changes)[id]?[ClusterKeys.votes], setting.nextValue != "\(votes)" {
             let place: String = ConfigClient.place(setting.origin) ?? "its configuration"
-            throw CommandFailure("node \(id) has \(ClusterKeys.votes) from \(place); take it out there, and reload it")
+            let message: String = "node \(id) has \(ClusterKeys.votes) from \(place); take it out there, and reload it"
+            // The cluster works again, and the remaining steps make it safer.
+            guard followsPromotion else { throw CommandFailure(message) }
+            return terminal.warn(message)
         }
         try writer.store(.set(changes: changes), terminal)
         guard writer.reports[id] != nil else { return }

@@ -121,7 +121,9 @@ package struct Diagnosis: Sendable {
         else { return }
         add(
             "preferred-site", [], "The preferred site \(site) has no voting node with data.",
-            "Run ddbnode switchover --site \(site), or ddbnode config set failover.preferredSite with another site.")
+            cluster.members.contains { $0.site == site && !$0.isWitness }
+                ? "Run ddbnode switchover --site \(site), or prefer another site."
+                : "Run ddbnode config set failover.preferredSite with one of the cluster's sites.")
     }
 
     private mutating func checkTables(_ facts: Inspection) {

@@ -21,12 +21,18 @@ struct TakeoverReadiness {
             backup.map {
                 finding(
                     "backup", "Node \(node) cannot make backups: \($0).",
-                    "Correct that, and run ddbnode backup enable, which gives every node the key and tests it.")
+                    "Correct that, and run ddbnode backup enable with the master's repository, which gives every node the key and tests it."
+                )
             },
             facts[.obstacle, "restart"].map {
                 finding(
                     "configuration", "Node \(node) would not start again: \($0).",
                     "Correct its configuration, which ddbnode check-config validates, and reload it.")
+            },
+            facts[.obstacle, "rotation"].map { _ in
+                finding(
+                    "rotation", "Node \(node) accepts more than one secret, because a rotation has not finished.",
+                    "Run ddbnode rotate secret again.")
             },
             facts[.obstacle, "secret"].map {
                 finding(

@@ -43,9 +43,10 @@ package struct ClusterFounder {
         } catch {
             throw CommandFailure(error.description)
         }
-        let inherited: Restoration.Inheritance =
+        var inherited: Restoration.Inheritance =
             try restored.map { directory throws(CommandFailure) in try restoration.inheritance(of: directory) }
             ?? Restoration.Inheritance()
+        let shared: ClusterConfiguration = inherited.takeRepository()
         let accounts: InitialAccounts? = user.map {
             InitialAccounts(administrator: $0, password: password ?? generatedPassword)
         }
@@ -53,7 +54,7 @@ package struct ClusterFounder {
         let now = Int(WallClock.unixTimeMs() / 1000)
         let passwordPath = user != nil && password == nil ? installation.companionPath("admin.password") : nil
         let settings: NodeSettings = try installation.write(
-            configuration(name, inherited), secret: Array(secret.utf8), files: inherited.files
+            configuration(name, inherited), secret: Array(secret.utf8), files: inherited.files, cluster: shared
         ) {
             try FirstStart.record(restored == nil ? accounts : nil, in: installation.dataPath)
             var tokens = try IssuedTokens(directory: installation.dataPath)
@@ -74,7 +75,9 @@ package struct ClusterFounder {
             }
             ?? "The former accounts have their passwords of that moment."
         let paragraphs: [[String]] = [
-            restored?.report ?? [],
+            restored.map {
+                $0.report + ["The configuration is that of the base backup, so repeat any later ddbnode config set."]
+            } ?? [],
             ["The configuration is in \(installation.configPath), and the data in \(installation.dataPath)."],
             hasStarted ? ["The cluster \(name) runs, with this node as its master."] : installation.startInstructions,
             [account] + login,

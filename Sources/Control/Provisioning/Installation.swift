@@ -196,7 +196,9 @@ package struct Installation {
             for (key, _, name) in BackupSettings.fileKeys {
                 guard let contents = files[key] else { continue }
                 try replace(companionPath(name), with: contents, mode: 0o600)
-                configuration.set(ConfigurationText.asDefault(key), companionPath(name))
+                // A default would not apply beside the cluster's repository.
+                let isShared: Bool = cluster[ClusterKeys.repository] != nil
+                configuration.set(isShared ? key : ConfigurationText.asDefault(key), companionPath(name))
                 copies.append(companionPath(name))
             }
             let bytes = Array(configuration.text.utf8)

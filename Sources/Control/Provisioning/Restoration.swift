@@ -2,6 +2,7 @@ package import AdminClient
 package import BackupRepository
 import BlockingClient
 import ClusterModel
+import Digests
 import Glibc
 package import NodeConfig
 package import Restore
@@ -16,6 +17,20 @@ package struct Restoration {
         /// Each value is JSON.
         var settings: [String: String] = [:]
         var files: [String: [UInt8]] = [:]
+
+        /// Moves the repository into the cluster's configuration, as `ddbnode backup enable` would have stored it.
+        mutating func takeRepository() -> ClusterConfiguration {
+            var values: [String: String?] = [:]
+            for key in ClusterKeys.backupAccess where files[key]?.count ?? 0 <= ClusterKeys.fileBytesMax {
+                let text: String? = settings.removeValue(forKey: key).flatMap(Restoration.text(inJSON:))
+                if let value = files.removeValue(forKey: key).map(Digests.base64) ?? text { values[key] = value }
+            }
+            return ClusterConfiguration(values, at: ClusterConfiguration.Stamp(version: 1, author: "init"))
+        }
+    }
+
+    private static func text(inJSON json: String) -> String? {
+        FlatJSON.members(of: Array("{\"value\": \(json)}".utf8))?["value"]
     }
 
     /// The keys that say how to reach a repository. The former cluster's values may name a store or files that are gone.
@@ -135,9 +150,7 @@ package struct Restoration {
             backup.repository == nil || request == nil ? directory.repositoryKeys : given.sharedSettingsJSON
         ) { $1 }
         for (key, _, _) in BackupSettings.fileKeys {
-            guard let json = inherited.settings[key],
-                let path = FlatJSON.members(of: Array("{\"path\": \(json)}".utf8))?["path"]
-            else { continue }
+            guard let path = inherited.settings[key].flatMap(Self.text(inJSON:)) else { continue }
             guard let contents = try? FileIO.readAll(path, bytesMax: Self.fileBytesMax) else {
                 throw CommandFailure(
                     "\(path), which the restore has used as \(key), cannot be read; put it back, and repeat the command"

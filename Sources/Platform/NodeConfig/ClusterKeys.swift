@@ -6,6 +6,8 @@ package enum ClusterKeys {
     /// The key of a server option is its name after this prefix.
     package static let optionPrefix: String = "database.options."
     package static let repository: String = "backup.repository"
+    /// The limit on a file whose contents the cluster stores. A longer list of CAs is a system's, which every machine has.
+    package static let fileBytesMax: Int = 64 << 10
     package static let votes: String = "failover.votes"
     package static let preferredSite: String = "failover.preferredSite"
 
@@ -107,6 +109,7 @@ package enum ClusterKeys {
         if layoutOptions.contains(name) || name == "sql_mode" && option.value.uppercased().contains("NO_BACKSLASH_ESCAPES") {
             return mustNeverDifferMessage
         }
+        if name == "innodb_force_recovery" { return "it repairs one damaged database and makes it read-only; use ddbnode rebuild instead" }
         let isScalar: Bool = option.value.wholeMatch(of: /(?i)-?[0-9]+(\.[0-9]+)?[kmgt]?|on|off|true|false/) != nil
         let isLocation: Bool = name.split(separator: "_").last.map { locationWords.contains(String($0)) } == true || name.hasPrefix("plugin_")
         let isAllowed: Bool = textOptions.contains(name) || isScalar && !isLocation

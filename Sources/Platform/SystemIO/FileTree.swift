@@ -11,6 +11,20 @@ package enum FileTree {
         return stat(path, &status) == 0 && status.st_mode & S_IFMT == S_IFDIR
     }
 
+    /// Whether the path is the directory or lies below it. Neither needs to exist.
+    package static func isPath(_ path: String, inside directory: String) -> Bool {
+        func components(_ path: String) -> [Substring] {
+            if let resolved = realpath(path.isEmpty ? "." : path, nil) {
+                defer { free(resolved) }
+                return String(cString: resolved).split(separator: "/")
+            }
+            let parts: [Substring] = path.split(separator: "/")
+            guard let last = parts.last else { return [] }
+            return components((path.hasPrefix("/") ? "/" : "") + parts.dropLast().joined(separator: "/")) + [last]
+        }
+        return components(path).starts(with: components(directory))
+    }
+
     /// Returns the space that is left on a directory's file system, or nil if it cannot be examined.
     package static func freeBytes(in directory: String) -> Int? {
         var disk: statvfs = statvfs()

@@ -30,6 +30,9 @@ package struct RotatedSecret: Equatable, Sendable {
         accepted = state?.accepted ?? []
     }
 
+    /// Whether this is the only secret that the node accepts.
+    package func isSettled(on secret: Secret) -> Bool { secret == current && accepted.isEmpty }
+
     package mutating func accept(_ new: Secret) {
         accepted = (accepted.filter { $0 != new } + [new]).suffix(Self.acceptedMax)
         latest = new

@@ -78,6 +78,8 @@ extension ClusterTier {
             setup.succeed("config unset n1/ log.slowMs", saying: "no value")
             setup.fail("config set n1/ limits.idleMs soon", saying: "must be 0 to 86400000")
             setup.fail("config set n1/ replication.heartbeatMs 9000", saying: "more than twice")
+            setup.fail("config set n1/ replication.acks 3", saying: "all writes would stop")
+            setup.fail("config set n1/ database.options.innodb_force_recovery 6", code: 2, saying: "read-only")
             setup.fail("config set n1/ tls.ciphers nothing", saying: "nothing was changed")
             setup.fail("config set n1/ database.options.general_log_f 1", saying: "not the full name")
             setup.fail("config set n1/ database.options.div_precision_increment 6", saying: "equal on all nodes at every moment")
@@ -118,6 +120,8 @@ extension ClusterTier {
         private func enableBackups(_ setup: Setup) throws {
             let root = setup.machines.root
             setup.fail("backup enable n1/ --repository \(root)/password/x", saying: "Node 3: the repository")
+            setup.fail("backup enable n1/ --repository \(root)/n2/backups", saying: "in its data directory")
+            setup.fail("backup enable n1/ --repository \(root)/backups --key-file backups/key", code: 2, saying: "that it protects")
             setup.succeed("backup enable n1/ --repository \(root)/backups --key-file key --keep 3d", saying: "Backups are on.")
             try setup.machines.succeed("cmp key n1/backup.key && cmp key n3/backup.key && [ \"$(ls backups)\" = 'cluster-ddb\nddbnode-repository' ]")
             setup.machines.expect("DDBNODE_CONFIG=n2.json ddbnode backup list", exitsWith: 0, saying: "Its last drill was at")
@@ -135,6 +139,10 @@ extension ClusterTier {
                 "127.0.0.2:\(setup.port)", "openssl s_client -connect 127.0.0.3:\(setup.port) </dev/null 2>&- | openssl x509"
             )
             try machines.succeed("cp -p n1.secret old.secret; cp g/gateway.key old.key; ddbnode status \(address) --secret-file old.secret")
+            setup.fail("rotate secret n3/ --new-secret-file old.secret", saying: "has the cluster's current secret")
+            // The message is a secret of 18 bytes, in Base64 and then in hexadecimal.
+            setup.succeed("console n2/ -e '.rotate accept \(String(repeating: "51554642", count: 6))'", saying: "")
+            setup.fail("doctor n1/", saying: "Node 2 accepts more than one secret")
             setup.succeed("rotate secret n3/", saying: "The cluster has a new secret.")
             try machines.succeed("cmp n1.secret n3.secret && ! cmp -s n1.secret old.secret && ! cmp -s g/gateway.key old.key")
             #expect(machines.shell("ddbnode status \(address) --secret-file old.secret").code >= 2)
@@ -151,8 +159,19 @@ extension ClusterTier {
             setup.succeed("remove n1/ 2 --yes", saying: "Done.")
             #expect(setup.poolMiB(4) == "160" && !setup.machines.log("n4").contains("msg=stopping"))
             setup.succeed("backup create n1/", saying: "is complete")
+            func baseCount() -> Int { setup.machines.log("n4").ranges(of: "a base backup is complete").count }
+            let before = baseCount()
+            setup.succeed("config set n1/ backup.keep 90d", saying: "in effect")
+            try waitUntil("a base backup records the retention", within: 60) { baseCount() > before }
             setup.succeed("config unset n1/ backup.repository", saying: "in effect on nodes 1, 3 and 4")
             setup.fail("backup create n1/", saying: "has no backups")
+
+            setup.succeed("init \(setup.options(5)) --restore --repository backups --key-file key", saying: "was restored")
+            try setup.start(5)
+            try waitUntil("it archives", within: 90) { setup.machines.shell("ddbnode status n5/").output.contains("Backups can restore") }
+            setup.succeed("config get n5/ backup.keep", saying: "90d")
+            setup.succeed("config unset n5/ backup.repository", saying: "in effect on node 1")
+            setup.fail("backup create n5/", saying: "has no backups")
         }
     }
 }

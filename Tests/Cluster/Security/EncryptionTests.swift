@@ -202,6 +202,16 @@ extension ClusterTier {
             }
         }
 
+        @Test func `the first request to a node that knows only the former secret succeeds`() throws {
+            try Cluster.run(slaves: 2, ["cluster": #"{"secret": "0123456789abcdef"}"#]) { cluster in
+                try #require(Processes.shell("umask 077; cd \(cluster.root); echo 0123456789abcdef > old; echo fedcba9876543210 > new").code == 0)
+                let node = cluster.slave(1)
+                try node.reload(["cluster": #"{"secretFile": "\#(cluster.root)/new", "formerSecretFile": "\#(cluster.root)/old"}"#])
+                try waitUntil("it has both") { node.logText.contains("the cluster's secret was changed") }
+                #expect(try node.connect().run(".on 3 .status").error == nil)
+            }
+        }
+
         @Test func `the secret is changed node by node, while all go on, also through a restart`() throws {
             let (old, new) = ("0123456789abcdef", "fedcba9876543210")
             try Cluster.run(slaves: 2, ["cluster": #"{"secret": "\#(old)"}"#]) { cluster in

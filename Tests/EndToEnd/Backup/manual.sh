@@ -9,7 +9,7 @@ gtid=
 page() {
     awk -v wanted="$1" '/^```/ { inside = $0 == "```shell" && ++count == wanted; next } inside' "$root/Docs/Backup.md" |
         sed -E "s#ddbnode (backup create|log search|restore-table)#& $work/node2#; s#0-1-659#$gtid#; s#/var/lib/ddbnode#node1#;
-            s#/etc/ddbnode/##; s#/mnt/backup#'$DDBNODE_BACKUP_REPOSITORY'#" >block.sh
+            s#/root/##; s#/mnt/backup#'$DDBNODE_BACKUP_REPOSITORY'#" >block.sh
     [ -s block.sh ] || fail "the page has no block $1"
     timeout 300 bash -e block.sh | tee printed.log
     python3 -B "$root/Tests/Support/ScriptHarness/shown_output.py" "$root/Docs/Backup.md" shell "$1" <printed.log

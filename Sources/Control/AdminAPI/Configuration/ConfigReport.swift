@@ -22,7 +22,7 @@ package struct ConfigReport: Equatable, Sendable {
         package var state: State = .applied
         /// The reason for the states `refused` and `failed`.
         package var reason: String?
-        /// In the state `failed`, the cluster's value with which the node last started.
+        /// For a key that needs a restart, the cluster's value with which the node had served before its latest start.
         package var provenValue: String?
 
         package init(_ key: String, origin: String) {

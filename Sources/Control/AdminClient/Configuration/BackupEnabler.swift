@@ -8,8 +8,6 @@ import Telemetry
 
 /// `ddbnode backup enable`: proves a repository on every node, gives it to the cluster, and runs a first backup and drill.
 package struct BackupEnabler {
-    private static let fileBytesMax: Int = 64 << 10
-
     private let client: ClusterClient
     private let terminal: Terminal
     /// Its paths are those of this machine.
@@ -28,6 +26,9 @@ package struct BackupEnabler {
     private var location: String { wanted.repository ?? "" }
 
     package func run() throws(CommandFailure) {
+        if let path = wanted.keyFile, location.hasPrefix("/"), FileTree.isPath(path, inside: location) {
+            throw CommandFailure("the key would be in the repository that it protects; choose another file", .usage)
+        }
         let writer: ConfigWriter = try ConfigWriter(client)
         try writer.cluster.requireAllNodes { !$0.isWitness }
         guard let master = writer.cluster.master?.id else {
@@ -35,7 +36,9 @@ package struct BackupEnabler {
         }
         let isInUse: Bool = writer.reports[master]?[ClusterKeys.repository]?.value == location
         let (key, isNew): ([UInt8]?, Bool) = try chooseKey(of: master, isInUse: isInUse)
-        let changes: String = try writer.stamped(try entries(key: key))
+        // The cluster's endpoint and credentials stay with their repository. Nothing remains of another one.
+        let isShared: Bool = writer.reports[master]?[ClusterKeys.repository]?.clusterValue == location
+        let changes: String = try writer.stamped(try entries(key: key).filter { !isShared || $0.value != nil })
         let nodes: [Int] = writer.cluster.members.filter { !$0.isWitness }.map(\.id)
         try prove(changes, on: nodes)
         terminal.say("The test of \(location) has passed on \(nodeList(nodes)).")
@@ -71,7 +74,6 @@ package struct BackupEnabler {
         return (try randomSecret() + [0x0A], true)
     }
 
-    /// Every key gets an entry, so that nothing remains of an earlier repository.
     private func entries(key: [UInt8]?) throws(CommandFailure) -> [String: String?] {
         let secret: [UInt8]? = try wanted.secretKeyFile.map(read) ?? secretKey.map { Array(($0 + "\n").utf8) }
         let access: [String: String?] = [
@@ -87,8 +89,9 @@ package struct BackupEnabler {
 
     private func read(_ path: String) throws(CommandFailure) -> [UInt8] {
         let bytes: [UInt8]?
-        do throws(SystemError) { bytes = try FileIO.readAll(path, bytesMax: Self.fileBytesMax) } catch {
-            let reason: String = error.code == EFBIG ? "it has more than \(Self.fileBytesMax >> 10) KiB" : error.reason
+        do throws(SystemError) { bytes = try FileIO.readAll(path, bytesMax: ClusterKeys.fileBytesMax) } catch {
+            let reason: String =
+                error.code == EFBIG ? "it has more than \(ClusterKeys.fileBytesMax >> 10) KiB" : error.reason
             throw CommandFailure("\(path) cannot be read: \(reason)", .usage)
         }
         guard let bytes, !bytes.isEmpty else { throw CommandFailure("\(path) is missing or empty", .usage) }

@@ -7,6 +7,14 @@ import Telemetry
 package struct ConfigClient {
     private typealias Row = (node: Int, setting: ConfigReport.Setting)
 
+    private static let cautions: [String: String] = [
+        "pool.connectionsMax":
+            "A pool that has grown by more than 384 since a node's start needs ddbnode restart --rolling.",
+        "replication.acks":
+            "Automatic failover needs a majority. It is not safe while the nodes differ in this key, so restart them now.",
+        "failover.electionTimeoutMs": "Nodes that differ in this key can cause elections, so restart them now.",
+    ]
+
     private let terminal: Terminal
     private let writer: ConfigWriter
 
@@ -146,6 +154,10 @@ package struct ConfigClient {
             lines.append(value.map { "The cluster's \(key) is \($0)." } ?? "The cluster has no value for \(key).")
             let applied: [Int] = found.filter { $0.setting.state == .applied }.map(\.node)
             if !applied.isEmpty { lines.append("That is in effect on \(nodeList(applied)).") }
+            for (node, setting) in found where value == nil && setting.state == .applied {
+                guard let place = Self.place(setting.origin), let own = setting.value else { continue }
+                lines.append("Node \(node) has \(own) from \(place).")
+            }
             for (node, setting) in found where setting.state != .applied {
                 if setting.state == .pending {
                     pending.insert(node)
@@ -157,9 +169,7 @@ package struct ConfigClient {
         if !pending.isEmpty {
             lines.append("A restart is needed on \(nodeList(Array(pending))); run ddbnode restart --rolling.")
         }
-        if changes["pool.connectionsMax"] != nil {
-            lines.append("A pool that has grown by more than 384 since a node's start needs ddbnode restart --rolling.")
-        }
+        lines += changes.keys.sorted().compactMap { Self.cautions[$0] }
         if !writer.absentNodes.isEmpty {
             lines.append("The change reaches \(nodeList(writer.absentNodes)) at the next contact with the master.")
         }

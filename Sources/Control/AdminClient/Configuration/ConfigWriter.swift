@@ -10,7 +10,11 @@ struct ConfigWriter {
     /// The settings of the nodes that answer.
     let reports: [Int: ConfigReport]
 
-    init(_ client: ClusterClient) throws(CommandFailure) {
+    private let versionStep: Int
+
+    /// - Parameter outbidsOtherSide: whether a change must prevail over those that excluded nodes make meanwhile.
+    init(_ client: ClusterClient, outbidsOtherSide: Bool = false) throws(CommandFailure) {
+        versionStep = outbidsOtherSide ? 10_000 : 1
         self.client = client
         cluster = try client.overview()
         var reports: [Int: ConfigReport] = [:]
@@ -36,7 +40,7 @@ struct ConfigWriter {
             if let problem = ClusterKeys.formProblem(of: key, value: value) { throw CommandFailure(problem, .usage) }
         }
         let stamp: ClusterConfiguration.Stamp = ClusterConfiguration.Stamp(
-            version: (reports.values.map(\.version).max() ?? 0) + 1,
+            version: (reports.values.map(\.version).max() ?? 0) + versionStep,
             author: String(UInt32.random(in: 0 ... .max), radix: 16))
         return ClusterConfiguration(changes, at: stamp).text
     }

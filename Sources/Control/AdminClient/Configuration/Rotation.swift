@@ -47,7 +47,10 @@ package struct Rotation {
             }
             return replies
         }
-        _ = try run(.accept)
+        guard try run(.accept).values.contains(where: { $0["unchanged"] == nil }) else {
+            throw CommandFailure(
+                "nothing was changed, because \(path ?? "that") has the cluster's current secret; name a new file")
+        }
         terminal.say("[1/3] Every node accepts the new secret.")
         try requireSameMembers(as: ids)
         try client.wait(for: "the gateways", seconds: Self.gatewayWaitSeconds, terminal) { () throws(CommandFailure) in

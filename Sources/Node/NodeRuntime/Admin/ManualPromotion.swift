@@ -143,7 +143,9 @@ import SystemIO
     private func checkIfServing() {
         if node.roles.isMaster { return finish(.success(.promoted(context.id, elections.epoch, without: absentVoters))) }
         guard elections.isLeader || EventLoop.nowMs() < deadlineMs else {
-            let reason = "too few of the others agreed: they follow a master, or have a longer log"
+            let reason =
+                "too few of the others agreed: they follow a master, or have a longer log"
+                + (isForced && configuration.witness != nil ? "; a witness refuses a node that was not in sync, so stop the witness first" : "")
             return finish(.failure(ReplyError(.noQuorum, "this node is not master: \(reason); see .status")))
         }
         if elections.isLeader { deadlineMs = max(deadlineMs, EventLoop.nowMs() + 1000) }
@@ -161,7 +163,8 @@ import SystemIO
         case .masterExists(let leader):
             ReplyError(.badRequest, "node \(leader) is master and reachable: run .switchover \(context.id) there, which loses nothing")
         case .logBehind(let best, let theirs):
-            ReplyError(.notReady, "node \(best) has a longer log than this one (\(theirs), here \(logEndText)): run .promote there")
+            ReplyError(
+                .notReady, "node \(best) has a longer log than this one (\(theirs), here \(LogEnd(logEnd ?? .start))): promote that node instead")
         case .acknowledgedWriteMissing: ReplyError(.notReady, lostLogMessage)
         case .tooFewReachable(let reached):
             ReplyError(

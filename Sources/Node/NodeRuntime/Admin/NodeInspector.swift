@@ -81,6 +81,7 @@ import SystemIO
         {
             facts[.obstacle, "secret"] = copy
         }
+        if !settings.cluster.acceptedSecrets.isEmpty { facts[.obstacle, "rotation"] = "it is unfinished" }
         let features: [String: Bool] = [
             "mysql.listen": settings.mysql.listenMode != .off, "mysql.masterListen": settings.mysql.masterListenMode != .off,
             "mysql.socket": settings.mysql.socketPath != nil, "http.listen": settings.http.listenMode != .off,

@@ -14,9 +14,6 @@ import TLS
 
 /// Implements `.token` and `.join`.
 @LoopActor struct TokenIssuer {
-    /// A longer file is a system's list of CAs, which the joining machine has too.
-    private static let fileBytesMax: Int = 64 << 10
-
     let context: NodeContext
     let source: SettingsSource
 
@@ -90,7 +87,7 @@ import TLS
             settings: entry.isForGateways ? [:] : settings.sharedSettingsJSON,
             databaseOptions: entry.isForGateways ? [:] : Dictionary(settings.database.options.map { ($0.name, $0.value) }) { first, _ in first })
         for (key, path, _) in BackupSettings.fileKeys where !entry.isForGateways {
-            grant.files[key] = settings.backup[keyPath: path].flatMap { try? FileIO.readAll($0, bytesMax: Self.fileBytesMax) }
+            grant.files[key] = settings.backup[keyPath: path].flatMap { try? FileIO.readAll($0, bytesMax: ClusterKeys.fileBytesMax) }
         }
         if !entry.isForGateways { grant.layers = try layers() }
         return .table(grant.table)

@@ -3,6 +3,7 @@ import AdminService
 import Backup
 import ClusterConfig
 import ClusterModel
+import Consensus
 import DataDirectory
 import Digests
 import Dispatch
@@ -59,6 +60,7 @@ import SystemIO
 
     private func check(_ changes: ClusterConfiguration, done: @escaping AdminHandler.Done) throws(ReplyError) {
         let (report, settings) = try keeper.preview(context.clusterConfiguration.merging(changes), changing: changes.keys)
+        try checkQuorum(settings, changes)
         let options: [DatabaseOption] = changes.values.compactMap { key, value in
             ClusterKeys.option(in: key).map { DatabaseOption(name: $0, value: value) }
         }
@@ -77,6 +79,15 @@ import SystemIO
             case .unchecked(let reason): done(.failure(ReplyError(.notReady, "mariadbd cannot check it: \(reason)")))
             }
         }
+    }
+
+    /// A commit that needs more nodes than can vote would wait for good.
+    private func checkQuorum(_ settings: NodeSettings, _ changes: ClusterConfiguration) throws(ReplyError) {
+        let voters: [NodeID] = context.membership.configuration.dataVoters
+        let count: Int = voters.count { changes[NodeEntry.votes.key(of: $0)] != "false" }
+        guard changes["replication.acks"] != nil || count < voters.count, case .slaves(let acks) = settings.replication.acks, acks >= max(1, count)
+        else { return }
+        throw ReplyError(.badRequest, "replication.acks would be \(acks), but only \(max(0, count - 1)) slaves would vote, so all writes would stop")
     }
 
     // MARK: Backups
@@ -101,6 +112,9 @@ import SystemIO
         let backup: BackupSettings
         do throws(ReplyError) {
             backup = try keeper.preview(candidate, changing: changes.keys, files: files).settings.backup
+            if let directory = backup.repository, FileTree.isPath(directory, inside: context.directory.path) {
+                throw ReplyError(.badRequest, "the repository would be in its data directory, and would be lost with that")
+            }
             guard backup.repository == candidate[ClusterKeys.repository] else {
                 throw ReplyError(.badRequest, "its own configuration names the repository \(backup.repository ?? "-"); take that out, and reload it")
             }

@@ -54,6 +54,7 @@ import SystemIO
         do throws(ConfigurationFailure) { state = RotatedSecret(configured: configured, stored: try RotatedSecret(in: directory)) } catch {
             throw ReplyError(.notReady, error.description)
         }
+        guard action != .accept || !state.isSettled(on: new) else { return [["unchanged", "true"]] }
         if action == .accept {
             state.accept(new)
         } else if !(action == .use ? state.use(new) : state.retire(allBut: new)) {

@@ -23,10 +23,11 @@ struct SettingsComparison {
             var setting: ConfigReport.Setting = ConfigReport.Setting(key, origin: origin.rawValue)
             (setting.value, setting.nextValue) = (now[key], next[key])
             setting.clusterValue = ClusterKeys.isFile(key) ? nil : configuration[key]
+            setting.provenValue = trial.proven[key]
             if let reason = wanted.refusals[key] {
                 (setting.state, setting.reason) = (.refused, reason)
             } else if now[key] != next[key], let failure, failure.keys.contains(key) {
-                (setting.state, setting.reason, setting.provenValue) = (.failed, failure.reason, trial.proven[key])
+                (setting.state, setting.reason) = (.failed, failure.reason)
             } else if now[key] != next[key] {
                 setting.state = .pending
             } else if origin.overridesCluster, setting.clusterValue ?? next[key] != next[key] {
