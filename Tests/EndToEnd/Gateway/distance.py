@@ -115,7 +115,7 @@ def run(here: Site, memory: Path) -> None:
     epochs = {node.run(node.binary, "console", node.data, "-e", ".role").split("epoch=")[1].split()[0] for node in [*here.nodes, remote]}
     require(epochs == {"1"}, f"there was an election: the epochs are {epochs}")
     print(f"no election in {minutes:g} further minutes")
-    link.terminate()
+    link.kill()
 
 
 with tempfile.TemporaryDirectory(prefix="ddbdistance-", dir="/dev/shm", ignore_cleanup_errors=True) as directory, site(sys.argv[1]) as machines:
