@@ -86,6 +86,22 @@ class Operator:
         self.master.configure()
         return send()
 
+    def configure(self) -> str:
+        value = str(86_000_000 + next(self.serial))
+        kind = self.command("config set", "limits.idleMs", value)
+        for node in (self.master, self.slave, self.other):
+            require(["limits.idleMs", value] in [list(row[:2]) for row in node.run(".config get")], f"node {node.number} lacks the value")
+        return f"{kind}, {self.command('config diff', codes=(0, 1))}"
+
+    def vote(self) -> str:
+        def change(word: str) -> str:
+            kind = self.command("vote", self.other.number, word, "--yes")
+            members = self.master.status()["members"]
+            require(bool(re.search(rf"\b{self.other.number}=voter", members)) == (word == "on"), f"after {word}, the members are {members}")
+            return kind
+
+        return f"{change('off')}, then {change('on')}"
+
     def token(self) -> str:
         return f"{self.both('.token create 60')}; {self.both('.token list')}; {self.both('.token revoke 0')}"
 
@@ -150,7 +166,8 @@ def subcommand(name: str, *words: object, codes: tuple[int, ...] = (0,)) -> Call
 PLAIN_COMMANDS = [
     ".ping", ".role", ".status", ".nodes", ".format tsv", ".sql 8\nSELECT 1", ".reset", ".auth app secret", ".consistency linearizable",
     ".max-staleness 5000", ".outcome unused", ".digests", ".settings", ".sessions", ".events", ".cluster", ".history", ".inspect", ".import status",
-    ".backup status", ".whoami", ".help", ".quit", ".verify marks", ".promote", ".acknowledge"]
+    ".backup status", ".whoami", ".help", ".quit", ".verify marks", ".promote", ".acknowledge", ".config get",
+    ".rotate certificate"]
 
 # The scenarios run in this order. Those that restart or replace something come last, because they also discard stale state.
 SCENARIOS: dict[str, Callable[[Operator], str]] = {
@@ -176,6 +193,9 @@ SCENARIOS: dict[str, Callable[[Operator], str]] = {
     "ddbnode acknowledge": subcommand("acknowledge", "--yes"),
     "ddbnode history": subcommand("history"),
     "ddbnode settings": subcommand("settings"),
+    "ddbnode config": Operator.configure,
+    "ddbnode rotate": subcommand("rotate certificates", "--yes"),
+    "ddbnode vote": Operator.vote,
     "ddbnode verify": subcommand("verify"),
     "ddbnode token": lambda o: f"exit {o.program('token', 'create', o.master.data).returncode}, {o.command('token list')}",
     "ddbnode gateway": lambda o: o.command("gateway revoke", f"{next(o.serial):020}", "--force"),

@@ -43,9 +43,9 @@ import json, sys
 location, work, secret = sys.argv[1:]
 settings = json.load(open("etc1/node.json"))
 settings["backup"] = {"repository": location, "keyFile": f"{work}/backup.key", "keep": "30d"}
-settings["database"]["options"] |= {"plugin_load_add": "file_key_management;simple_password_check",
-                                    "file_key_management_filename": f"{work}/tables.key",
-                                    "file_key_management_filekey": secret, "innodb_encrypt_log": "ON", "old_mode": ""}
+settings["database"]["options"] = {"plugin_load_add": "file_key_management;simple_password_check",
+                                   "file_key_management_filename": f"{work}/tables.key",
+                                   "file_key_management_filekey": secret, "innodb_encrypt_log": "ON", "old_mode": ""}
 json.dump(settings, open("etc1/node.json", "w"))
 PYTHON
 join_others
