@@ -1,46 +1,50 @@
 import ClusterHarness
 import Testing
 
+private struct Setup {
+    let machines: Machines
+    let port = Ports.next(), sqlPort = Ports.next(), gatewayPort = Ports.next()
+
+    func options(_ id: Int) -> String {
+        "--listen 127.0.0.\(id):\(port) --mysql-master-listen off --mysql-listen 127.0.0.\(id):\(sqlPort) --http-listen off "
+            + "--config n\(id).json --data n\(id) --memory 512M --no-start"
+    }
+
+    func start(_ id: Int, _ variables: [String] = []) throws { try machines.start("n\(id)", variables, ["--config", "n\(id).json"]) }
+
+    func initialize() throws {
+        try machines.succeed("umask 077; echo secret > password; ddbnode init \(options(1)) --admin-password-file password")
+        try start(1)
+        try waitUntil("it serves", within: 120) { machines.shell("ddbnode status n1/").code == 1 }
+    }
+
+    func join(_ id: Int, _ variables: [String] = []) throws {
+        try machines.succeed("ddbnode join $(ddbnode token create n1/ | grep -o 'ddb1:[^ ]*') \(options(id))")
+        try start(id, variables)
+        try waitUntil("it listens") { machines.log("n\(id)").contains("msg=listening") }
+    }
+
+    func poolMiB(_ id: Int) -> String {
+        machines.shell("ddbnode console n\(id)/ -e .inspect --format tsv | awk '/^variable.innodb_buffer_pool_size/ {printf $2 / 1048576}'")
+            .output
+    }
+
+    func succeed(_ command: String, saying text: String, sourceLocation: SourceLocation = #_sourceLocation) {
+        machines.expect("ddbnode \(command) </dev/null", exitsWith: 0, saying: text, sourceLocation: sourceLocation)
+    }
+
+    func fail(_ command: String, code: Int32 = 1, saying text: String, sourceLocation: SourceLocation = #_sourceLocation) {
+        machines.expect("ddbnode \(command) </dev/null", exitsWith: code, saying: text, sourceLocation: sourceLocation)
+    }
+}
+
 extension ClusterTier {
     /// An operator changes a cluster from `init` and `join` without editing a file.
     @Suite struct ClusterConfigurationTests {
-        private struct Setup {
-            let machines: Machines
-            let port = Ports.next(), sqlPort = Ports.next(), gatewayPort = Ports.next()
-
-            func options(_ id: Int) -> String {
-                "--listen 127.0.0.\(id):\(port) --mysql-master-listen off --mysql-listen 127.0.0.\(id):\(sqlPort) --http-listen off "
-                    + "--config n\(id).json --data n\(id) --memory 512M --no-start"
-            }
-
-            func start(_ id: Int, _ variables: [String] = []) throws { try machines.start("n\(id)", variables, ["--config", "n\(id).json"]) }
-
-            func join(_ id: Int, _ variables: [String] = []) throws {
-                try machines.succeed("ddbnode join $(ddbnode token create n1/ | grep -o 'ddb1:[^ ]*') \(options(id))")
-                try start(id, variables)
-                try waitUntil("it listens") { machines.log("n\(id)").contains("msg=listening") }
-            }
-
-            func poolMiB(_ id: Int) -> String {
-                machines.shell("ddbnode console n\(id)/ -e .inspect --format tsv | awk '/^variable.innodb_buffer_pool_size/ {printf $2 / 1048576}'")
-                    .output
-            }
-
-            func succeed(_ command: String, saying text: String, sourceLocation: SourceLocation = #_sourceLocation) {
-                machines.expect("ddbnode \(command) </dev/null", exitsWith: 0, saying: text, sourceLocation: sourceLocation)
-            }
-
-            func fail(_ command: String, code: Int32 = 1, saying text: String, sourceLocation: SourceLocation = #_sourceLocation) {
-                machines.expect("ddbnode \(command) </dev/null", exitsWith: code, saying: text, sourceLocation: sourceLocation)
-            }
-        }
-
         @Test func `settings, backups and rotations reach every node, and a writer behind a gateway sees no error`() throws {
             try Machines.run { machines in
                 let setup = Setup(machines: machines)
-                try machines.succeed("umask 077; echo secret > password; ddbnode init \(setup.options(1)) --admin-password-file password")
-                try setup.start(1)
-                try waitUntil("it serves", within: 120) { machines.shell("ddbnode status n1/").code == 1 }
+                try setup.initialize()
                 try setup.join(2)
                 try setup.join(3, ["DDBNODE_LOG_SLOW_MS=7"])
                 try machines.waitUntilHealthy("n1/")
@@ -172,6 +176,35 @@ extension ClusterTier {
             setup.succeed("config get n5/ backup.keep", saying: "90d")
             setup.succeed("config unset n5/ backup.repository", saying: "in effect on node 1")
             setup.fail("backup create n5/", saying: "has no backups")
+        }
+    }
+}
+
+extension LongTier {
+    @Suite struct WithdrawalTests {
+        @Test func `a value is withdrawn if the restarted node starts but does not work`() throws {
+            try Machines.run { machines in
+                let setup = Setup(machines: machines)
+                try setup.initialize()
+                try setup.join(2)
+                try setup.join(3)
+                try machines.waitUntilHealthy("n1/")
+                let client = "mariadb --no-defaults -h127.0.0.1 -P\(setup.sqlPort) -uadmin -psecret"
+                try machines.succeed("\(client) -e 'CREATE DATABASE d; CREATE TABLE d.t (i INT PRIMARY KEY)'")
+                let inserts = "for i in $(seq 3000); do [ -e stop ] && break; echo \"INSERT INTO d.t VALUES ($i);\"; sleep 0.05; done"
+                let writer = Background { [root = machines.root] in Processes.shell("cd \(root); (\(inserts)) | \(client) 2>&1").output }
+                defer { machines.shell("touch stop") }
+                try waitUntil("it writes") { machines.shell("\(client) -Ne 'SELECT 1 FROM d.t LIMIT 1'").output.hasPrefix("1") }
+
+                // With this option in its own file, the node starts and cannot apply a write.
+                try machines.succeed(#"sed -i 's/^    "database": {/& "options": {"innodb_force_recovery": "6"},/' n2.json"#)
+                setup.succeed("config set n1/ database.options.table_open_cache 777", saying: "A restart is needed")
+                setup.fail("restart n1/ --rolling --yes --timeout 15", saying: "table_open_cache=777 is withdrawn. Node 2 still does not work")
+                setup.succeed("config get n1/", saying: "no values")
+                #expect(!machines.log("n3").contains("msg=stopping"))
+                try machines.succeed("touch stop")
+                #expect(try writer.value() == "")
+            }
         }
     }
 }
