@@ -34,6 +34,7 @@ extension LongTier {
             ".switchover", ".switchover 99", ".remove 99", ".promote", ".promote force", ".rebuild", ".shutdown", ".events", ".restart", ".reload",
             ".pause", ".resume", ".digests", ".sessions", ".settings", ".history", ".inspect", ".token list", ".token create 60", ".on 1 .restart",
             ".import status", ".import start", ".backup status", ".backup restore-table", ".acknowledge", ".reach 127.0.0.1:1",
+            ".config get", ".config set", ".config backup-key", ".on 1 .config backup-key", ".rotate certificate", ".rotate accept",
         ]
 
         /// Who may say a command, where clients have accounts.
@@ -43,7 +44,8 @@ extension LongTier {
             ".remove": .operators, ".switchover": .operators, ".promote": .operators, ".rebuild": .operators, ".shutdown": .operators,
             ".events": .operators, ".restart": .operators, ".reload": .operators, ".pause": .operators, ".resume": .operators, ".digests": .operators,
             ".sessions": .operators, ".settings": .operators, ".history": .operators, ".inspect": .operators, ".token": .operators, ".on": .operators,
-            ".import": .operators, ".backup": .operators, ".acknowledge": .operators, ".reach": .operators,
+            ".import": .operators, ".backup": .operators, ".acknowledge": .operators, ".reach": .operators, ".config": .operators,
+            ".rotate": .operators,
             ".verify": .readers, ".whoami": .clients, ".cluster": .clients, ".kill": .clients,
             ".role": .clients, ".status": .clients, ".nodes": .clients, ".format": .clients, ".wait": .clients, ".sql": .clients, ".reset": .clients,
             ".consistency": .clients, ".max-staleness": .clients, ".id": .clients, ".outcome": .clients,
