@@ -19,7 +19,7 @@ import Restore
 
     private let context: NodeContext
     private let queue: DispatchQueue = DispatchQueue(label: "ddbnode.repository-test")
-    /// A share that hangs holds the queue's thread for good.
+    /// A share that hangs holds the queue's thread indefinitely.
     private var isBusy: Bool = false
     private var waiting: Done?
 

@@ -25,7 +25,7 @@ package struct OperationPlan: Equatable, Sendable {
             switch self {
             case .switchover(let from, let to):
                 "Make node \(to) the master instead of node \(from). Writes wait briefly, and none is lost."
-            case .promote(let id, _, isSiteLost: true): "Make node \(id) the master by force, and for good."
+            case .promote(let id, _, isSiteLost: true): "Make node \(id) the master by force, irreversibly."
             case .promote(let id, let force, _): "Make node \(id) the master\(force ? " by force" : "")."
             case .setVote(let id, let votes): votes ? "Give node \(id) a vote." : "Take the vote from node \(id)."
             case .preferSite(let site): "Make \(site) the preferred site."

@@ -36,7 +36,7 @@ extension SimulatedCluster {
         sites = layout
     }
 
-    /// Commits must not need a slave without a vote, so those that never had one fail for good when the faults end.
+    /// Commits must not need a slave without a vote, so those that never had one fail permanently when the faults end.
     func loseNonVoters() {
         guard options.scenario == .sites else { return }
         for place in sites?.neverVoters.sorted() ?? [] where chance(50) {

@@ -67,7 +67,7 @@ import SystemIO
         guard !options.isEmpty, !context.isWitness else { return done(.success(.table(report.table))) }
         guard context.database.isPrivate else { throw ReplyError(.badRequest, "its database is external, and takes no options from the node") }
         var database: DatabaseSettings = settings.database
-        // The node's own value of an option may hide the cluster's today, but not for good.
+        // The node's own value of an option may hide the cluster's now, but may be removed later.
         database.options += options
         context.loop.run(on: Self.checkQueue) { [database] in
             DatabaseOptionCheck(database, fullNames: options.map(\.name))
@@ -81,7 +81,7 @@ import SystemIO
         }
     }
 
-    /// A commit that needs more nodes than can vote would wait for good.
+    /// A commit that needs more nodes than can vote would wait indefinitely.
     private func checkQuorum(_ settings: NodeSettings, _ changes: ClusterConfiguration) throws(ReplyError) {
         let voters: [NodeID] = context.membership.configuration.dataVoters
         let count: Int = voters.count { changes[NodeEntry.votes.key(of: $0)] != "false" }
