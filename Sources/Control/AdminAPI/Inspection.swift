@@ -30,7 +30,7 @@ package struct Inspection: Equatable, Sendable {
         case diverging
         /// The IDs of the members to which this node cannot connect, each with the reason.
         case unreachable
-        /// What this node has that a master may need, such as a port, a certificate or a plugin. The value is its kind.
+        /// The features of this node that a master may need, such as a port, a certificate or a plugin. The value is the kind.
         case feature
         /// The work that this node cannot do now, each with the reason.
         case obstacle

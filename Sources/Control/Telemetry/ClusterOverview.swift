@@ -128,7 +128,7 @@ package struct ClusterOverview: Equatable, Sendable {
             ] + adviceFields)
     }
 
-    /// What an operator should know although it does not affect the cluster's health.
+    /// Remarks for an operator that do not affect the cluster's health.
     package var notes: [String] { settingsNotes.map { $0.message + " " + $0.advice } + [preferenceNote, lostSiteNote].compactMap(\.self) }
 
     var adviceFields: [(String, JSONValueTree)] { [("notes", .list(notes.map { .text($0) })), ("sites", .list(siteLosses.map(\.json)))] }

@@ -1,4 +1,4 @@
-/// What would happen if all nodes of one site failed now.
+/// The consequences of losing all nodes of one site now.
 package struct SiteLoss: Equatable, Sendable {
     package let site: String
     package let writesContinue: Bool

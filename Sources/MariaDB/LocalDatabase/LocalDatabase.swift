@@ -98,17 +98,20 @@ package import NodeConfig
         package let refusedConnections: Int
         /// The value of `gtid_binlog_state`.
         package let binlogState: String
+        /// Whether `innodb_force_recovery` is set.
+        package let isInRecoveryMode: Bool
     }
 
     package func inspect(_ required: RequiredSettings, _ done: @escaping ResultHandler<Inspection>) {
         let refusals = "(SELECT VARIABLE_VALUE FROM information_schema.GLOBAL_STATUS WHERE VARIABLE_NAME = 'CONNECTION_ERRORS_MAX_CONNECTIONS')"
-        control.query("SELECT \(required.selectList(.correctedAtRuntime)), \(refusals) AS refusals, @@GLOBAL.gtid_binlog_state AS written") {
-            result in
+        let state: String = "@@GLOBAL.gtid_binlog_state AS written, @@GLOBAL.innodb_force_recovery AS recovery"
+        control.query("SELECT \(required.selectList(.correctedAtRuntime)), \(refusals) AS refusals, \(state)") { result in
             done(
                 result.map { found in
                     Inspection(
                         unmetSettings: required.unmetSettings(.correctedAtRuntime) { found[$0] }.map { ($0, found[$0.variable]) },
-                        refusedConnections: found["refusals"].flatMap { Int($0) } ?? 0, binlogState: found["written"] ?? "")
+                        refusedConnections: found["refusals"].flatMap { Int($0) } ?? 0, binlogState: found["written"] ?? "",
+                        isInRecoveryMode: found["recovery"] != "0")
                 })
         }
     }

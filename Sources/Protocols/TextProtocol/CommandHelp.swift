@@ -31,7 +31,8 @@ package struct CommandHelp: Equatable, Sendable {
         CommandHelp(".remove <node>", "Permanently removes the node with this ID from the cluster."),
         CommandHelp(".switchover [<node>]", "Makes the given node, or the most advanced one, master without losing writes."),
         CommandHelp(
-            ".promote [force|site-lost]", "Makes this node master after the master has failed; only with a word can it lose acknowledged writes."),
+            ".promote [force|site-lost]", "Makes this node master after the master has failed; only force and site-lost can lose acknowledged writes."
+        ),
         CommandHelp(".rebuild", "Starts to replace this slave's database with a snapshot of another node; .status shows the progress."),
         CommandHelp(".shutdown", "Stops this node gracefully, like SIGTERM."),
         CommandHelp(".restart", "Stops this node gracefully and starts it again with the current binary and configuration."),

@@ -27,6 +27,15 @@ extension ClusterTier {
             }
         }
 
+        @Test func `an idle slave in InnoDB's recovery mode is reported`() throws {
+            try Cluster.run(slaves: 1) { cluster in
+                try waitUntilWell(cluster)
+                try cluster.slave(1).reload(["database": #"{"options": {"innodb_force_recovery": "6"}}"#])
+                try cluster.slave(1).connect().ok(".restart")
+                try waitUntil(all: cluster.nodes, report: "innodb_force_recovery")
+            }
+        }
+
         @Test func `every node reports a low disk and a missing node, and probes honour tags and state`() throws {
             try Cluster.run(["http": #"{"listen": "127.0.0.1:0", "tags": {"dc": "east"}}"#]) { cluster in
                 let (first, second) = (cluster.slave(1), cluster.slave(2))

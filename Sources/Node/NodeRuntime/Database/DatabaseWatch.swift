@@ -27,6 +27,7 @@ import Slave
     private var lastRefusedConnectionCount: Int?
     private var foreignWrites = ForeignWrites()
     private var isChecking = false
+    private var isInRecoveryMode: Bool = false
     /// Descriptions of the wrong settings and changed accounts that the last check found.
     private var detectedChanges: [String] = []
     /// The reason why the accounts could not be read.
@@ -43,6 +44,9 @@ import Slave
     var healthProblem: String? {
         if let write = foreignWrites.detectedWrite {
             return "A write to this slave's database bypassed the node (last GTID \(write)); the database must be rebuilt from another node."
+        }
+        if isInRecoveryMode {
+            return "The database runs with innodb_force_recovery, which is unsafe for writes; remove that option, and restart the node."
         }
         if let accountsError { return "The node cannot check its database accounts for changes: \(accountsError)." }
         return detectedChanges.isEmpty
@@ -70,6 +74,7 @@ import Slave
         lastComparison = nil
         lastRefusedConnectionCount = nil
         isChecking = false
+        isInRecoveryMode = false
         detectedChanges = []
         accountsError = nil
         foreignWrites = ForeignWrites()
@@ -94,6 +99,7 @@ import Slave
             do throws(DatabaseError) { found = try result.get() } catch { return checkFailed(error) }
             if found.refusedConnections > lastRefusedConnectionCount ?? .max { node.clients.reportShortage(of: .databaseConnections) }
             lastRefusedConnectionCount = found.refusedConnections
+            isInRecoveryMode = found.isInRecoveryMode
             // A write that bypasses the node matters only on a slave. On a master it enters the binlog, and is replicated like any other.
             if required.isMaster {
                 foreignWrites = ForeignWrites()
