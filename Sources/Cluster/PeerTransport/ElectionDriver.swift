@@ -216,7 +216,17 @@ package import Telemetry
     package func ensureHardStateStored() -> Bool { isHardStateStored || storeHardState(election.hardState) }
 
     private func send(_ request: ElectionRequest, to id: NodeID) {
-        sendRequest(id, request) { [weak self] replies in for reply in replies ?? [] { self?.handleReply(reply, from: id) } }
+        sendRequest(id, request) { [weak self] replies in
+            for reply in replies ?? [] { self?.handleReply(reply, from: id) }
+            if case .vote(let vote) = request, replies?.isEmpty ?? true { self?.repeatLater(vote, to: id) }
+        }
+    }
+
+    private func repeatLater(_ request: VoteRequest, to id: NodeID) {
+        context.loop.after(milliseconds: max(1, electionTimeoutMs / 32)) { [weak self] in
+            guard let self, !isStopped else { return }
+            perform(election.receivedNoReply(to: request, from: id))
+        }
     }
 
     private func handleReply(_ reply: ElectionReply, from id: NodeID) {

@@ -33,6 +33,27 @@ extension ClusterTier {
             }
         }
 
+        @Test func `a switchover whose request for a vote gets no answer still ends in its first round`() throws {
+            try Cluster.run(slaves: 0, ["failover": #"{"electionTimeoutMs": 5000, "clientWaitMs": 20000}"#]) { cluster in
+                let (master, proxy) = (cluster.master, try LinkProxy(to: cluster.master.port))
+                defer { proxy.stop() }
+                try master.stop()
+                master.settings["advertise"] = "\"127.0.0.1:\(proxy.port)\""
+                try master.launch()
+                let slave = try cluster.add("slave", ["failover": #"{"electionTimeoutMs": 5000}"#], through: proxy.port)
+                try slave.launch()
+                try waitUntil("it votes") { (try? master.status("members")) == "1=voter 2=voter" }
+                try waitUntil("it is current") { try master.connect().rows(".nodes").contains { $0.contains("|streaming") } }
+                let epoch = try #require(Int(master.status("epoch")))
+
+                proxy.hold(.forth)
+                let switchover = Background { [port = master.port] in try Client(port: port).run(".switchover 2").word("master") }
+                try waitUntil("the master has heard of the new epoch by itself") { master.logText.contains("no longer master") }
+                proxy.cut()
+                #expect(try switchover.value() == "2" && slave.status("epoch") == "\(epoch + 1)")
+            }
+        }
+
         @Test func `a switchover whose first round of votes fails still ends with a master`() throws {
             try Cluster.run(slaves: 1, ["failover": #"{"mode": "manual", "clientWaitMs": 1000}"#]) { cluster in
                 try waitUntil("both vote") { try cluster.master.status("members") == "1=voter 2=voter" }

@@ -18,6 +18,7 @@ final class LinkProxy: Sendable {
         /// All that went through, either way.
         var seen: [UInt8] = []
         var changesNext = false
+        var cutCount = 0
     }
 
     private static let seenBytesMax = 8 << 20
@@ -64,6 +65,9 @@ final class LinkProxy: Sendable {
     /// One bit of what comes next is another when it goes on.
     func changeNext() { state.withLock { $0.changesNext = true } }
 
+    /// Ends the open connections and drops what they hold. New ones work.
+    func cut() { state.withLock { ($0.cutCount, $0.held) = ($0.cutCount + 1, []) } }
+
     func stop() {
         state.withLock { $0.isOver = true }
         shutdown(listener, Int32(SHUT_RDWR))
@@ -98,6 +102,7 @@ final class LinkProxy: Sendable {
     private func pump(_ from: Int32, _ to: Int32, _ way: Way) {
         var (chunk, pending) = ([UInt8](repeating: 0, count: 1 << 16), [UInt8]())
         var look = pollfd(fd: from, events: Int16(POLLIN), revents: 0)
+        let cutCount = state.withLock { $0.cutCount }
         loop: while true {
             let rate = state.withLock { $0.bytesPerSecond }
             if poll(&look, 1, 5) > 0 {
@@ -113,7 +118,7 @@ final class LinkProxy: Sendable {
                 // The time that a line of that rate is busy with it.
                 if let rate { usleep(UInt32(count * 1_000_000 / rate)) }
             }
-            let (isHeld, isOver) = state.withLock { ($0.held.contains(way), $0.isOver) }
+            let (isHeld, isOver) = state.withLock { ($0.held.contains(way), $0.isOver || $0.cutCount != cutCount) }
             if isOver { break loop }
             if !isHeld, !pending.isEmpty {
                 let out = losesFrames && way == .back ? wantedFrames(&pending) : pending

@@ -42,6 +42,14 @@ extension Election {
         }
     }
 
+    /// Repeats a request of a leadership transfer while its round lasts, because that round is long and has no rival.
+    ///
+    /// The former leader may learn of the new epoch before the request arrives. It then cannot vote until it knows the end of its log.
+    package func receivedNoReply(to request: VoteRequest, from voter: NodeID) -> [Action] {
+        guard case .candidate = stage, request.kind == .handOver, request.epoch == epoch else { return [] }
+        return [.send(.voteRequest(request), to: voter)]
+    }
+
     func mayCampaign(_ standing: VoterState, nowMs: Int) -> Bool {
         standing.mayCampaign(ownID) && !(standing.onlyRelaysLog && waitingCandidates(nowMs).isEmpty)
     }

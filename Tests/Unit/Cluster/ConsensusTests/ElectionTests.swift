@@ -287,6 +287,18 @@ private func requests(_ kind: VoteRequest.Kind, _ asked: UInt64, to others: [UIn
                 == [.follow(leader: nil, epoch(1)), .persist(HardState(epoch: epoch(2), votedFor: node(1)))] + requests(.handOver, 2))
     }
 
+    @Test func `only the round of a transfer repeats an unanswered request`() {
+        var one = Voter()
+        func request(_ kind: VoteRequest.Kind, in asked: UInt64 = 2) -> VoteRequest {
+            VoteRequest(kind: kind, epoch: epoch(asked), logEnd: one.standing.logEnd, stamp: one.standing.configuration.stamp)
+        }
+        _ = one.election.campaignNow(nowMs: 100, standing: one.standing)
+        #expect(one.election.receivedNoReply(to: request(.handOver), from: node(2)) == requests(.handOver, 2, to: [2]))
+        for other in [request(.vote), request(.handOver, in: 1)] { #expect(one.election.receivedNoReply(to: other, from: node(2)) == []) }
+        _ = one.answered(by: 3, granted(2))
+        #expect(one.election.receivedNoReply(to: request(.handOver), from: node(2)) == [])
+    }
+
     @Test func `a transfer is unfinished on both sides until there is a leader, or for a minute`() {
         var target = Voter()
         _ = target.election.recordLeaderContact(node(2), epoch: epoch(1), nowMs: 100)
