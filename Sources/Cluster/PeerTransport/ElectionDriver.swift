@@ -225,7 +225,7 @@ package import Telemetry
     private func repeatLater(_ request: VoteRequest, to id: NodeID) {
         context.loop.after(milliseconds: max(1, electionTimeoutMs / 32)) { [weak self] in
             guard let self, !isStopped else { return }
-            perform(election.receivedNoReply(to: request, from: id))
+            perform(election.receivedNoReply(to: request, from: id, nowMs: EventLoop.nowMs()))
         }
     }
 

@@ -42,11 +42,11 @@ extension Election {
         }
     }
 
-    /// Repeats a request of a leadership transfer while its round lasts, because that round is long and has no rival.
+    /// Repeats a request of a leadership transfer or a promotion while its round lasts, because that round is long and has no rival.
     ///
     /// The former leader may learn of the new epoch before the request arrives. It then cannot vote until it knows the end of its log.
-    package func receivedNoReply(to request: VoteRequest, from voter: NodeID) -> [Action] {
-        guard case .candidate = stage, request.kind == .handOver, request.epoch == epoch else { return [] }
+    package func receivedNoReply(to request: VoteRequest, from voter: NodeID, nowMs: Int) -> [Action] {
+        guard case .candidate = stage, request.kind == .handOver, request.epoch == epoch, nowMs < electionDeadlineMs else { return [] }
         return [.send(.voteRequest(request), to: voter)]
     }
 

@@ -293,10 +293,12 @@ private func requests(_ kind: VoteRequest.Kind, _ asked: UInt64, to others: [UIn
             VoteRequest(kind: kind, epoch: epoch(asked), logEnd: one.standing.logEnd, stamp: one.standing.configuration.stamp)
         }
         _ = one.election.campaignNow(nowMs: 100, standing: one.standing)
-        #expect(one.election.receivedNoReply(to: request(.handOver), from: node(2)) == requests(.handOver, 2, to: [2]))
-        for other in [request(.vote), request(.handOver, in: 1)] { #expect(one.election.receivedNoReply(to: other, from: node(2)) == []) }
+        let endMs = one.election.electionDeadlineMs
+        #expect(one.election.receivedNoReply(to: request(.handOver), from: node(2), nowMs: endMs - 1) == requests(.handOver, 2, to: [2]))
+        #expect(one.election.receivedNoReply(to: request(.handOver), from: node(2), nowMs: endMs) == [])
+        for other in [request(.vote), request(.handOver, in: 1)] { #expect(one.election.receivedNoReply(to: other, from: node(2), nowMs: 200) == []) }
         _ = one.answered(by: 3, granted(2))
-        #expect(one.election.receivedNoReply(to: request(.handOver), from: node(2)) == [])
+        #expect(one.election.receivedNoReply(to: request(.handOver), from: node(2), nowMs: 200) == [])
     }
 
     @Test func `a transfer is unfinished on both sides until there is a leader, or for a minute`() {
