@@ -191,8 +191,8 @@ import Telemetry
     /// Each problem is written in whole sentences.
     private var roleIndependentProblems: [String] {
         let cluster: [String?] = [
-            membership.duplicateClusterProblem, clients.sharedState.shortageMessage, supervisor.driftMonitor.healthProblem,
-            node.splitClaimant.healthProblem, node.splitResponder.healthProblem, leaderSearch.healthProblem,
+            membership.duplicateClusterProblem, clients.sharedState.shortageMessage, node.splitClaimant.healthProblem,
+            node.splitResponder.healthProblem, leaderSearch.healthProblem,
         ]
         let services: [String?] = [
             node.verifier.differencesMessage, context.certificateProblem, AuditLog.shared.writeFailure, AuditLog.slowQueryLog.writeFailure,
@@ -202,7 +202,8 @@ import Telemetry
             isFirstStartPending ? "The first-start scripts have not finished." : nil, diskWarning,
             isFailoverPaused ? "Automatic failover is paused: run .resume." : nil,
         ]
-        return (cluster + services + supervisor.healthProblems + rest).compactMap { $0 }
+        let drift: [String?] = supervisor.driftMonitor.healthProblems
+        return (cluster + drift + services + supervisor.healthProblems + rest).compactMap { $0 }
     }
 
     /// Warns of low disk space. `roleHealth` reports a disk that is already full.

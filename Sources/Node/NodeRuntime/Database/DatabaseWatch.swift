@@ -41,16 +41,17 @@ import Slave
     private var database: LocalDatabase { node.context.database }
     private var log: NodeLog { node.context.log }
 
-    var healthProblem: String? {
+    var healthProblems: [String?] {
         if let write = foreignWrites.detectedWrite {
-            return "A write to this slave's database bypassed the node (last GTID \(write)); the database must be rebuilt from another node."
+            return ["A write to this slave's database bypassed the node (last GTID \(write)); the database must be rebuilt from another node."]
         }
-        if isInRecoveryMode {
-            return "The database runs with innodb_force_recovery, which is unsafe for writes; remove that option, and restart the node."
-        }
-        if let accountsError { return "The node cannot check its database accounts for changes: \(accountsError)." }
-        return detectedChanges.isEmpty
-            ? nil : "The node is reverting changes that were made directly in its database: \(detectedChanges.joined(separator: "; "))."
+        let changes: String = detectedChanges.joined(separator: "; ")
+        return [
+            isInRecoveryMode
+                ? "The database runs with innodb_force_recovery, which is unsafe for writes; remove that option, and restart the node." : nil,
+            accountsError.map { "The node cannot check its database accounts for changes: \($0)." },
+            changes.isEmpty ? nil : "The node is reverting changes that were made directly in its database: \(changes).",
+        ]
     }
 
     /// The settings that the database must have now. Nil while the node itself is changing them.
