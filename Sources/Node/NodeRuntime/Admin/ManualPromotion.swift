@@ -171,7 +171,7 @@ import SystemIO
                 .noQuorum,
                 """
                 only \(reached) of \(configuration.voters.count) voting nodes are reachable, so the others may hold acknowledged writes that \
-                this node does not: its log ends at \(logEndText). Bring one of them back. Only if they are lost for good, run \
+                this node does not: its log ends at \(logEndText). Bring one of them back. Only if they are permanently lost, run \
                 .promote force: writes acknowledged after that position are lost
                 """)
         }

@@ -77,7 +77,7 @@ import Slave
         if case .refused? = node.roles.leaderLink?.state { return nil }
         return """
             This node finds no master: \(lastAnswers). Bring back the missing nodes, or the network to them: they may have a master that this \
-            node does not see. Only if they are lost for good, run .promote force on the most up-to-date node.
+            node does not see. Only if they are permanently lost, run .promote force on the most up-to-date node.
             """
     }
 }
