@@ -190,9 +190,11 @@ import Telemetry
 
     /// Each problem is written in whole sentences.
     private var roleIndependentProblems: [String] {
+        // A dropped witness finds no master either, but must not advise a second forced promotion.
+        let masterSearch: String? = node.splitResponder.droppedWitnessProblem ?? leaderSearch.healthProblem
         let cluster: [String?] = [
             membership.duplicateClusterProblem, clients.sharedState.shortageMessage, node.splitClaimant.healthProblem,
-            node.splitResponder.healthProblem, leaderSearch.healthProblem,
+            node.splitResponder.healthProblem, masterSearch,
         ]
         let services: [String?] = [
             node.verifier.differencesMessage, context.certificateProblem, AuditLog.shared.writeFailure, AuditLog.slowQueryLog.writeFailure,

@@ -115,6 +115,31 @@ extension ClusterTier {
             }
         }
 
+        @Test func `a witness that returns after a forced promotion says how to replace it`() throws {
+            try run { cluster, witness in
+                let (old, new) = (cluster.master, cluster.slave(1))
+                witness.kill()
+                old.kill()
+                try waitUntil("the slave misses its master") { try new.status("health").contains("finds no master") }
+                try new.connect().ok(".promote force")
+                try new.waitUntilServing()
+                try new.connect().ok("INSERT INTO d.t VALUES (1)")
+                try witness.launch()
+                try waitUntil("it says so") { (try? witness.status("health"))?.contains("Stop the witness, run .remove 3 on the master") ?? false }
+                #expect(try !witness.status("health").contains(".promote"))
+
+                witness.kill()
+                try new.connect().ok(".remove 3")
+                try old.launch()
+                try waitUntil("both data nodes vote") { try new.status("members") == "1=voter 2=voter" }
+                let replacement = try cluster.addWitness(Self.settings)
+                defer { replacement.kill() }
+                try replacement.launch()
+                try waitUntil("the new witness votes") { try new.status("members") == "1=voter 2=voter 4=witness" }
+                try requireWhole(cluster, replacement, rows: ["1"])
+            }
+        }
+
         @Test func `without its witness both go on, and it keeps what it recorded`() throws {
             try run { cluster, witness in
                 let (master, slave) = (cluster.master, cluster.slave(1))

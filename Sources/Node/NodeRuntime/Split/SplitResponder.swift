@@ -17,6 +17,7 @@ import PeerTransport
     private let party: SplitParty
     private var tenure: Tenure
     private var refusedClaim: (master: NodeID, atMs: Int)?
+    private var droppingClaim: (master: NodeID, atMs: Int)?
 
     init(_ party: SplitParty) {
         self.party = party
@@ -32,22 +33,35 @@ import PeerTransport
         tenure.served(in: master.epoch, nowMs: EventLoop.nowMs())
     }
 
-    var healthProblem: String? {
-        guard let (master, atMs) = refusedClaim, EventLoop.nowMs() - atMs < Self.claimLifetimeTimeouts * elections.electionTimeoutMs else {
-            return nil
+    /// Set on a witness that a forced master no longer lists as one. Such a witness can't join that master.
+    var droppedWitnessProblem: String? {
+        recentMaster(droppingClaim).map {
+            """
+            Node \($0) was promoted by force, and has dropped this witness. Stop the witness, run .remove \(context.id) on the master, and \
+            start a new witness with an empty data directory.
+            """
         }
+    }
+
+    var healthProblem: String? {
+        guard let master = recentMaster(refusedClaim) else { return nil }
         return
             "This node has writes that node \(master) lacks, which was promoted by force. It does not follow that node before a client writes there."
     }
 
     /// Returns no rows if this node can't answer now.
     func answer(_ claim: SplitClaim, listText: String, from id: NodeID, uuid: String) -> [ElectionReply] {
-        guard let list = Membership.parse(listText), let split = list.split, list.validationError(for: context.identity) == nil,
-            list.configuration.member(id)?.uuid == uuid, split.id != context.directory.state.undonePromotion, let history = party.history
-        else { return [] }
+        guard let list = Membership.parse(listText), let split = list.split, list.configuration.member(id)?.uuid == uuid else { return [] }
+        let listError: MemberListError? = list.validationError(for: context.identity)
+        if case .ownOfOtherKind(_, listedAsWitness: false)? = listError { droppingClaim = (id, EventLoop.nowMs()) }
+        guard listError == nil, split.id != context.directory.state.undonePromotion, let history = party.history else { return [] }
         let verdict: SplitVerdict = decide(claim, split, list, history, from: id)
         refusedClaim = verdict == .keepsWrites ? (id, EventLoop.nowMs()) : nil
         return [.verdict(verdict, history), .epoch(elections.epoch), .memberList(context.membership.text)]
+    }
+
+    private func recentMaster(_ claim: (master: NodeID, atMs: Int)?) -> NodeID? {
+        claim.flatMap { EventLoop.nowMs() - $0.atMs < Self.claimLifetimeTimeouts * elections.electionTimeoutMs ? $0.master : nil }
     }
 
     private func decide(_ claim: SplitClaim, _ split: Split, _ list: MemberList, _ history: LogHistory, from id: NodeID) -> SplitVerdict {
