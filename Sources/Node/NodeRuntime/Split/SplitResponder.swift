@@ -37,7 +37,7 @@ import PeerTransport
     var droppedWitnessProblem: String? {
         recentMaster(droppingClaim).map {
             """
-            Node \($0) was promoted by force, and has dropped this witness. Stop the witness, run .remove \(context.id) on the master, and \
+            The forced promotion of node \($0) has dropped this witness. Stop the witness, run .remove \(context.id) on the master, and \
             start a new witness with an empty data directory.
             """
         }
