@@ -46,6 +46,8 @@ final class Load: Sendable {
     private let nodeCount: Int
     /// The time at which each gateway's last acknowledged write began.
     private let gatewayWriteMs: Mutex<[Int: Int]> = Mutex([:])
+    /// The last error that ended a client's connection to each node or gateway, or prevented it.
+    private let lastErrors: Mutex<[Int: String]> = Mutex([:])
     private let isOver = Atomic(false)
     private let group = DispatchGroup()
 
@@ -55,9 +57,11 @@ final class Load: Sendable {
         self.nodes = (nodes + gateways).map { ($0.address, $0.driverSocket) }
     }
 
-    /// Returns the number of a gateway that has acknowledged no write that began after this time.
-    func idleGateway(sinceMs: Int) -> Int? {
-        (nodeCount + 1...nodes.count).first { number in gatewayWriteMs.withLock { $0[number] ?? -1 } < sinceMs }.map { $0 - nodeCount }
+    /// Describes a gateway that has acknowledged no write that began after this time.
+    func idleGateway(sinceMs: Int) -> String? {
+        (nodeCount + 1...nodes.count).first { number in gatewayWriteMs.withLock { $0[number] ?? -1 } < sinceMs }.map { number in
+            "gateway \(number - nodeCount) has acknowledged no write (last connection error: \(lastErrors.withLock { $0[number] ?? "none" }))"
+        }
     }
 
     func start() {
@@ -95,7 +99,8 @@ final class Load: Sendable {
         DispatchQueue(label: "client").async(group: group) {
             var node = worker.home
             while !self.isOver.load(ordering: .relaxed) {
-                let isWell = (try? self.stay(worker, at: node)) ?? false
+                var isWell: Bool = false
+                do throws(NoReply) { isWell = try self.stay(worker, at: node) } catch { self.lastErrors.withLock { $0[node] = error.explanation } }
                 node = isWell || worker.home > self.nodeCount ? worker.home : node % self.nodeCount + 1
                 pause(milliseconds: Self.pauseAfterErrorMs / 2)
             }

@@ -6,6 +6,9 @@ import Glibc
 enum Main {
     static func main() {
         signal(SIGPIPE, SIG_IGN)
+        // libmariadb parses the system's CA bundle for each TLS connection, under one lock. On a busy machine, that queue outlasts the
+        // handshake timeout, and every retry joins it again. The drivers verify no certificate, so they need no bundle.
+        setenv("SSL_CERT_FILE", "/dev/null", 1)
         do {
             var command = try CampaignCommand.parseAsRoot()
             try command.run()
