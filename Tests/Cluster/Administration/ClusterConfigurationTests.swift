@@ -140,7 +140,7 @@ extension ClusterTier {
         private func rotate(_ setup: Setup) throws {
             let machines = setup.machines
             let (address, certificate) = (
-                "127.0.0.2:\(setup.port)", "openssl s_client -connect 127.0.0.3:\(setup.port) </dev/null 2>&- | openssl x509"
+                "127.0.0.2:\(setup.port)", "openssl s_client -connect 127.0.0.3:\(setup.port) </dev/null 2>/dev/null | openssl x509"
             )
             try machines.succeed("cp -p n1.secret old.secret; cp g/gateway.key old.key; ddbnode status \(address) --secret-file old.secret")
             setup.fail("rotate secret n3/ --new-secret-file old.secret", saying: "has the cluster's current secret")
