@@ -45,6 +45,7 @@ import SystemIO
 
     /// The delay before the next attempt if no node can donate a snapshot, or if the database did not start on one.
     private static let delayAfterGivingUpMs = 60_000
+    private static let sitesWaitMsMax: Int = 10_000
     private static let cleanupQueue = DispatchQueue(label: "ddbnode.snapshot")
 
     private let context: NodeContext
@@ -77,6 +78,7 @@ import SystemIO
     private var backoff: Backoff = Backoff(initialMs: 2000, maxMs: 60_000)
     private var retryTimer: TimerID?
     private var earliestStartMs = 0
+    private var queuedAtMs: Int = 0
     private var isStopped = false
     /// Limits restoring the old files to one attempt. If the database still does not start, the snapshot is not the cause.
     private var hasRestoredOldFiles = false
@@ -203,6 +205,7 @@ import SystemIO
 
     private func start(_ why: String?) {
         state = .queued(why: why)
+        queuedAtMs = EventLoop.nowMs()
         // In a rebuild with a known log, keep receiving, so that this node's acknowledgements still count. Any other link is stuck, and
         // must be reopened before the master's grant can arrive.
         if rebuild == nil || !slave.isLogEndKnown { slave.suspendLink() }
@@ -211,8 +214,9 @@ import SystemIO
 
     private func fetchIfItsTurn() {
         guard case .queued(let why) = state, isRequested || isFirstCopy || slave.hasRebuildTurn else { return }
-        // A new node learns the sites of its donors from the cluster's configuration.
-        guard !isFirstCopy || context.hasComparedConfiguration || context.settings.site == NodeSettings.defaultSite else { return }
+        // A new node learns the sites of its donors from the cluster's configuration. It can do without them, so the wait is short.
+        let lacksSites: Bool = isFirstCopy && !context.hasComparedConfiguration && context.settings.site != NodeSettings.defaultSite
+        guard !lacksSites || EventLoop.nowMs() - queuedAtMs >= Self.sitesWaitMsMax else { return }
         if let why { auditTrail.recordStart(why) }
         chooseDonorsAndFetch()
     }

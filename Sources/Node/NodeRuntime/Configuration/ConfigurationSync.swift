@@ -39,7 +39,11 @@ import Telemetry
         guard EventLoop.nowMs() >= pausedUntilMs else { return }
         publishLabels()
         if node.roles.current.master != nil { forbidRestart() }
-        guard let link = node.roles.leaderLink, let master = link.leader.flatMap(context.membership.configuration.member) else { return }
+        guard let link = node.roles.leaderLink, let master = link.leader else { return }
+        // The member list comes with the log, so a new node that begins with a snapshot may not have one.
+        guard let address = context.membership.configuration.member(master).map({ node.elections.address(of: $0) }) ?? link.leaderAddress else {
+            return
+        }
         let theirs: String? = link.isJoined ? link.masterProfile?.configurationFingerprint : nil
         guard theirs != context.configurationFingerprint else {
             context.hasComparedConfiguration = true
@@ -48,7 +52,7 @@ import Telemetry
         // A node that is about to take a snapshot has no link, so its first exchange does without the master's fingerprint.
         guard theirs != nil || !context.hasComparedConfiguration else { return }
         pausedUntilMs = .max
-        PeerClient(context, master.id, node.elections.address(of: master).description)
+        PeerClient(context, master, address.description)
             .sendRequestAndClose(.configuration(context.clusterConfiguration.text), milliseconds: Self.timeoutMs) { [self] rows in
                 pausedUntilMs = EventLoop.nowMs() + Self.retryMs
                 context.hasComparedConfiguration = true
