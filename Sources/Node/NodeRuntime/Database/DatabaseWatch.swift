@@ -42,11 +42,11 @@ import Slave
     private var log: NodeLog { node.context.log }
 
     var healthProblems: [String?] {
-        if let write = foreignWrites.detectedWrite {
-            return ["A write to this slave's database bypassed the node (last GTID \(write)); the database must be rebuilt from another node."]
-        }
         let changes: String = detectedChanges.joined(separator: "; ")
         return [
+            foreignWrites.detectedWrite.map {
+                "A write to this slave's database bypassed the node (last GTID \($0)); the database must be rebuilt from another node."
+            },
             isInRecoveryMode
                 ? "The database runs with innodb_force_recovery, which is unsafe for writes; remove that option, and restart the node." : nil,
             accountsError.map { "The node cannot check its database accounts for changes: \($0)." },
