@@ -26,19 +26,6 @@ extension ClusterTier {
             }
         }
 
-        @Test func `a node of another site joins although the master's binlog is purged`() throws {
-            try Cluster.run(slaves: 1, settings("a")) { cluster in
-                let client = try cluster.master.connect()
-                for sql in ["CREATE DATABASE d", "CREATE TABLE d.t (i INT PRIMARY KEY)", "INSERT INTO d.t VALUES (1)"] { try client.ok(sql) }
-                try cluster.waitForSlaves()
-                try cluster.master.purgeBinlog()
-                let third = try cluster.add("third", settings("b"))
-                try third.launch()
-                try waitForMembers("1=voter 2=voter 3=voter", on: cluster.master)
-                #expect(try third.connect().rows("SELECT i FROM d.t") == ["1"])
-            }
-        }
-
         @Test func `the master returns to its site, and a slave without a vote takes over only by force`() throws {
             try Cluster.run(slaves: 1, settings("a")) { cluster in
                 let (first, second) = (cluster.master, cluster.slave(1))

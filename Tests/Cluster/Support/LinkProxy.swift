@@ -15,6 +15,8 @@ final class LinkProxy: Sendable {
         var bytesPerSecond: Int?
         var isFrameUnwanted = false
         var framesDropped = 0
+        var withholdsLog = false
+        var connectionsLeft = Int.max
         /// All that went through, either way.
         var seen: [UInt8] = []
         var changesNext = false
@@ -25,6 +27,8 @@ final class LinkProxy: Sendable {
     /// What a slow connection takes in at a time, as a part of a second.
     private static let slicesPerSecond = 50
     private static let eventKinds: Set<UInt8> = [6, 10]
+    /// The frames that follow a request for the log: the events, the commit position, the resume position and the member list.
+    private static let logKinds: Set<UInt8> = [6, 10, 23, 24, 11, 21, 22]
 
     let port: UInt16
     private let target: UInt16
@@ -59,6 +63,12 @@ final class LinkProxy: Sendable {
     func dropNextEvents() { state.withLock { $0.isFrameUnwanted = true } }
     var framesDropped: Int { state.withLock { $0.framesDropped } }
 
+    /// While this is on, a slave receives heartbeats but no answer to its request for the log. The proxy needs `losesFrames`.
+    func withholdLog(_ isOn: Bool) { state.withLock { $0.withholdsLog = isOn } }
+
+    /// The proxy forwards so many further connections, and closes later ones.
+    func limitConnections(to count: Int) { state.withLock { $0.connectionsLeft = count } }
+
     /// Whether that went through as it is written here.
     func saw(_ text: String) -> Bool { state.withLock { $0.seen.firstRange(of: Array(text.utf8)) != nil } }
 
@@ -85,7 +95,11 @@ final class LinkProxy: Sendable {
 
     private func join(_ near: Int32) {
         let far = socket(AF_INET, Int32(SOCK_STREAM.rawValue) | Int32(SOCK_CLOEXEC.rawValue), 0)
-        guard Self.withLoopback(target, { connect(far, $0, $1) }) == 0 else {
+        let isAllowed = state.withLock {
+            $0.connectionsLeft -= 1
+            return $0.connectionsLeft >= 0
+        }
+        guard isAllowed, Self.withLoopback(target, { connect(far, $0, $1) }) == 0 else {
             close(near)
             close(far)
             return
@@ -137,7 +151,8 @@ final class LinkProxy: Sendable {
             let length = waiting[..<4].reversed().reduce(0) { $0 << 8 | Int($1) }
             guard waiting.count >= 4 + length else { break }
             let frame = waiting[..<(4 + length)]
-            if !(Self.eventKinds.contains(frame[4]) && drops()) { out += frame }
+            let isWithheld = Self.logKinds.contains(frame[4]) && state.withLock { $0.withholdsLog }
+            if !isWithheld, !(Self.eventKinds.contains(frame[4]) && drops()) { out += frame }
             waiting.removeFirst(4 + length)
         }
         return out
