@@ -6,9 +6,16 @@ struct SourceFile {
     /// The path relative to the repository.
     let path: String
     let text: String
+    let lines: [Substring]
+
+    /// The text is split by bytes, because splitting by characters takes minutes in a debug build.
+    init(path: String, text: String) {
+        self.path = path
+        self.text = text
+        lines = text.utf8.split(separator: UInt8(ascii: "\n"), omittingEmptySubsequences: false).map(Substring.init)
+    }
 
     var name: String { String(path.split(separator: "/").last?.dropLast(".swift".count) ?? "") }
-    var lines: [Substring] { text.split(separator: "\n", omittingEmptySubsequences: false) }
 
     var imports: [String] {
         let pattern = /(?:@\w+ |package |public )*import (\w+)/
@@ -23,7 +30,6 @@ struct SourceFile {
     }
 
     var declarations: [Declaration] {
-        let lines = lines
         // A literal is compiled wherever it is evaluated, so it stays outside the loop.
         let pattern = /(?:@\w+ |package |fileprivate |private |final |indirect )*(class|struct|enum|protocol|actor|extension) (\[?\w+)/
         return lines.indices.compactMap { first in
@@ -37,10 +43,11 @@ struct SourceFile {
 
     /// The identifiers in the code, without those in comments and in string literals.
     var identifiers: Set<Substring> {
+        let (quote, blank) = (UInt8(ascii: "\""), UInt8(ascii: " "))
         var found: Set<Substring> = []
-        for line in lines where !line.drop(while: \.isWhitespace).hasPrefix("//") {
-            for (index, part) in line.split(separator: "\"", omittingEmptySubsequences: false).enumerated() where index.isMultiple(of: 2) {
-                found.formUnion(part.split { !$0.isLetter && !$0.isNumber && $0 != "_" })
+        for line in lines where !line.utf8.drop(while: { $0 == blank }).starts(with: "//".utf8) {
+            for (index, part) in line.utf8.split(separator: quote, omittingEmptySubsequences: false).enumerated() where index.isMultiple(of: 2) {
+                found.formUnion(part.split { isalnum(Int32($0)) == 0 && $0 != UInt8(ascii: "_") }.map(Substring.init))
             }
         }
         return found
