@@ -44,8 +44,8 @@ final class Load: Sendable {
     let history = Mutex(History())
     private let nodes: [(address: NodeAddress, driverSocket: String)]
     private let nodeCount: Int
-    /// The time at which each gateway's last acknowledged write began.
-    private let gatewayWriteMs: Mutex<[Int: Int]> = Mutex([:])
+    /// The time at which a driver's last acknowledged write began, for each node and gateway.
+    private let driverWriteMs: Mutex<[Int: Int]> = Mutex([:])
     /// The last error that ended a client's connection to each node or gateway, or prevented it.
     private let lastErrors: Mutex<[Int: String]> = Mutex([:])
     private let isOver = Atomic(false)
@@ -57,10 +57,11 @@ final class Load: Sendable {
         self.nodes = (nodes + gateways).map { ($0.address, $0.driverSocket) }
     }
 
-    /// Describes a gateway that has acknowledged no write that began after this time.
-    func idleGateway(sinceMs: Int) -> String? {
-        (nodeCount + 1...nodes.count).first { number in gatewayWriteMs.withLock { $0[number] ?? -1 } < sinceMs }.map { number in
-            "gateway \(number - nodeCount) has acknowledged no write (last connection error: \(lastErrors.withLock { $0[number] ?? "none" }))"
+    /// Describes a node or gateway that has acknowledged no driver's write that began after this time.
+    func idleEndpoint(sinceMs: Int) -> String? {
+        (1...nodes.count).first { number in driverWriteMs.withLock { $0[number] ?? -1 } < sinceMs }.map { number in
+            let name: String = number > nodeCount ? "gateway \(number - nodeCount)" : "node \(number)"
+            return "\(name) has acknowledged no driver's write (last connection error: \(lastErrors.withLock { $0[number] ?? "none" }))"
         }
     }
 
@@ -203,7 +204,9 @@ final class Load: Sendable {
             let beganMs: Int = Clock.nowMs
             let reply = try visit.client.run(sql)
             let outcome = reply.error.map { Outcome(code: $0.code, message: $0.message) } ?? .acknowledged
-            if outcome == .acknowledged, visit.node > nodeCount { gatewayWriteMs.withLock { $0[visit.node] = max($0[visit.node] ?? 0, beganMs) } }
+            if outcome == .acknowledged, visit.client is DriverClient {
+                driverWriteMs.withLock { $0[visit.node] = max($0[visit.node] ?? 0, beganMs) }
+            }
             history.withLock { $0.ended(value, outcome, reply.explanation, nowMs: Clock.nowMs) }
             return outcome
         } catch {

@@ -112,7 +112,7 @@ struct Nemesis {
         let limitMs = fault.kind == .fullDisk ? 120_000 : 60_000
         let trouble = try wait(milliseconds: limitMs) {
             guard load.history.withLock({ $0.lastAcknowledgedBeganMs >= healedMs }) else { return "no write is acknowledged" }
-            if let idle = load.idleGateway(sinceMs: healedMs) { return idle }
+            if let idle = load.idleEndpoint(sinceMs: healedMs) { return idle }
             return cluster.trouble
         }
         return trouble.map { Violation(.notRecovered, nil, "\(fault): not whole \(limitMs) ms after it ended: \($0)") }
