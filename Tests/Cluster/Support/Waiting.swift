@@ -8,10 +8,13 @@ struct NotInTime: Error, CustomStringConvertible {
 /// Looks again and again until there is something; fails after so many seconds, saying what was waited for.
 @discardableResult func waitFor<T>(_ what: String, within seconds: Double = 30, _ look: () throws -> T?) throws -> T {
     let deadline = ContinuousClock.now + .seconds(seconds)
+    // A look costs the nodes processor time that other suites need, so the pause grows from 5 to 50 ms.
+    var pauseMs: UInt32 = 5
     while true {
         if let found = try look() { return found }
         guard ContinuousClock.now < deadline else { throw NotInTime(description: "not within \(seconds) s: \(what)") }
-        usleep(5000)
+        usleep(pauseMs * 1000)
+        pauseMs = min(pauseMs + 3, 50)
     }
 }
 
