@@ -2,7 +2,7 @@ import ClusterHarness
 import Glibc
 import Testing
 
-extension ClusterTier {
+extension LongTier {
     /// Processes die under load; what was acknowledged stays, once, everywhere.
     @Suite struct CrashTests {
         /// Kills twice, each time after another so many hundred writes, drawn by a seed that the failure names.

@@ -2,7 +2,7 @@ import ClusterHarness
 import Glibc
 import Testing
 
-extension ClusterTier {
+extension LongTier {
     /// DDL takes effect before it is logged. Behind commits that wait for a quorum, it may never reach the binlog.
     @Suite struct UnloggedDDLTests {
         private static let schema = [

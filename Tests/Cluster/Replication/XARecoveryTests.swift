@@ -2,7 +2,7 @@ import ClusterHarness
 import Glibc
 import Testing
 
-extension ClusterTier {
+extension LongTier {
     /// MariaDB's crash recovery does not reconcile XA transactions with the binlog.
     @Suite struct XARecoveryTests {
         private func run(mode: String = "automatic", timeoutMs: Int = 1000, onDisk: Bool = false, _ body: (Cluster) throws -> Void) throws {

@@ -73,7 +73,7 @@ private final class FrameClient {
     }
 }
 
-extension ClusterTier {
+extension LongTier {
     @Suite struct ForwardedFrameTests {
         private func run(_ settings: [String: String] = [:], _ body: (Cluster) throws -> Void) throws {
             try Cluster.run(slaves: 1, settings) { cluster in

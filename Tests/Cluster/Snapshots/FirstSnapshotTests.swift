@@ -1,7 +1,7 @@
 import ClusterHarness
 import Testing
 
-extension ClusterTier {
+extension LongTier {
     /// The member list comes with the log. If a heartbeat comes first, a new node begins its snapshot without one.
     @Suite struct FirstSnapshotTests {
         /// The body starts a node of another site, whose link carries no log until it has decided on a snapshot.
