@@ -54,9 +54,9 @@ final class MemoryStore: ObjectStore {
 
     func list(_ directory: String, after name: String, continuing token: String?) throws(OperationFailure) -> ObjectPage {
         try request {
-            let prefix = Array((directory + "/").utf8)
-            let entries = objects.withLock { $0.keys.filter { $0.utf8.starts(with: prefix) } }.map {
-                String(decoding: $0.utf8.dropFirst(prefix.count).prefix { $0 != 0x2F }, as: UTF8.self)
+            let prefix = directory + "/"
+            let entries = objects.withLock { $0.keys.filter { $0.hasPrefix(prefix) } }.map {
+                String(decoding: $0.utf8.dropFirst(prefix.utf8.count).prefix { $0 != 0x2F }, as: UTF8.self)
             }
             let all = Set(entries).filter { $0 > token ?? name }.sorted()
             let page = Array(all.prefix(50))
