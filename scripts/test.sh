@@ -237,8 +237,10 @@ leave_running() {
 end_children() {
     local pid
     for pid in $(pgrep -P "$1"); do
+        # A worker is stopped first, or it would start its next suite when the current one ends.
+        kill -STOP "$pid" 2>/dev/null || continue
         end_children "$pid"
-        kill "$pid" 2>/dev/null || true
+        { kill "$pid" && kill -CONT "$pid"; } 2>/dev/null || true
     done
 }
 
