@@ -22,6 +22,14 @@ extension LongTier {
             }
         }
 
+        @Test func `a node of another site joins although the master's binlog is purged`() throws {
+            try withNewNode { cluster, node, proxy in
+                proxy.withholdLog(false)
+                try cluster.master.purgeBinlog()
+                try node.launch()
+            }
+        }
+
         @Test func `a node without a member list fetches the configuration, and restarts with it`() throws {
             try withNewNode { cluster, node, _ in
                 let set = Processes.shell(
