@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import contextlib
 import json
-import os
 import signal
 import socket
 import subprocess
@@ -15,12 +14,13 @@ from pathlib import Path
 from typing import Any
 
 from .checks import CheckError, require, wait
-from .network import LOOPBACK, Host, free_port
+from .network import LOOPBACK, Host, claim, free_port
 from .processes import Child, spawn, stop
 
 ROOT = Path(__file__).resolve().parents[3]
 # The default ports, below those of the other tests. By default a node also uses its port plus 100 and plus 200.
-PORTS = iter([port for _ in range(50) for port in range(3400 + os.getpid() % 8 * 300, 3500 + os.getpid() % 8 * 300)])
+FIRST_PORT = claim(range(3400, 5800, 300))
+PORTS = iter([port for _ in range(50) for port in range(FIRST_PORT, FIRST_PORT + 100)])
 
 
 def node_command(binary: str, *flags: object, namespace: str | None = None) -> list[object]:

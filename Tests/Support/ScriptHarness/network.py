@@ -4,7 +4,7 @@ import contextlib
 import socket
 import string
 import subprocess
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from typing import NamedTuple
 
 from .checks import CheckError
@@ -16,6 +16,16 @@ class Host(NamedTuple):
 
 
 LOOPBACK = Host("127.0.0.1")
+
+
+def claim(numbers: Iterable[int]) -> int:
+    """Returns a number that no other test process holds. The claim is an abstract socket, which lasts until this process ends."""
+    for number in numbers:
+        with contextlib.suppress(OSError), socket.socket(socket.AF_UNIX) as holder:
+            holder.bind(f"\0ddbnode-tests-{number}")
+            holder.detach()
+            return number
+    raise CheckError("every range of ports is taken; wait until other tests have ended")
 
 
 def free_port(candidates: Iterator[int], offsets: Sequence[int] = (0,)) -> int:
