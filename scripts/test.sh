@@ -3,7 +3,7 @@
 set -euo pipefail
 source "$(dirname "$0")/lib/common.sh"
 
-default_parts='backup:manual backup:recovery-s3 backup:stores backup:tables migration:manual migration:compare migration:adopt'
+default_parts='generated:admin backup:manual backup:recovery-s3 backup:stores backup:tables migration:manual migration:compare migration:adopt'
 
 usage() {
     cat <<TEXT
@@ -16,10 +16,10 @@ The default tiers run every feature end to end at least once:
   component   Tests/Component: single modules on real sockets, disks and mariadbd processes
   cluster     Tests/Cluster: whole clusters of real processes
   faults      Tests/Faults, short: a cluster under faults, and a check of all that clients were told
-  generated   Tests/Generated, with fixed seeds: generated schemas and workloads, judged against stock servers
   $default_parts
 
 --all adds:
+  generated   Tests/Generated, with fixed seeds: generated schemas and workloads, judged against stock servers; generated:ORACLE runs one oracle
   long        the suites of Tests/Cluster that extend LongTier: rare faults and limits
   backup      backups to a directory and to MinIO, under faults, and restores; backup:PART runs one part
   migration   imports from MariaDB, Galera and MySQL, also under kills, and adoptions; migration:PART runs one part
@@ -139,10 +139,12 @@ only() {
     run only "$pattern" || fail "a test failed; all it printed is in .build/test-only.log"
 }
 
-# A script that prints a report, which is shown in part.
+# usage: report TIER[:PART] LINES   Runs a script that prints a report, and shows its last lines.
 report() {
     say "== $1"
-    DDBNODE=$root/.build/debug/ddbnode "scripts/test/$1.sh" >".build/test-$1.log" || fail "tier $1 failed; its report is in .build/test-$1.log"
+    local words
+    IFS=: read -r -a words <<<"$1"
+    DDBNODE=$root/.build/debug/ddbnode "scripts/test/${1%:*}.sh" "${words[@]:1}" >".build/test-$1.log" || fail "tier $1 failed; its report is in .build/test-$1.log"
     tail -n "$2" ".build/test-$1.log"
 }
 
@@ -200,7 +202,7 @@ part() {
         backup | migration | gateway) say "== $1"; DDBNODE=$root/.build/debug/ddbnode "scripts/test/$1.sh" ;;
         backup:* | migration:*) DDBNODE=$root/.build/debug/ddbnode "scripts/test/${1%:*}.sh" "${1#*:}" ;;
         deployment) say "== deployment"; scripts/test/deployment.sh ;;
-        generated) report generated 6 ;;
+        generated | generated:*) report "$1" 6 ;;
         options) report options 1 ;;
         fuzz) say "== fuzz"; scripts/test/fuzz.sh --jobs $((3 * $(nproc))) ;;
         *) "$1" ;;
@@ -253,8 +255,8 @@ in_memory() {
 }
 
 cd "$root"
-default='lint unit component cluster faults generated'
-all="$default long suite drivers capture benchmark upgrade options 11.8 release backup migration deployment gateway watching fuzz"
+default='lint unit component cluster faults'
+all="$default generated long suite drivers capture benchmark upgrade options 11.8 release backup migration deployment gateway watching fuzz"
 misused() { printf 'test.sh: %s\n\n' "$1" >&2; usage >&2; exit 2; }
 tiers= server= minutes= pattern=
 while [ $# -gt 0 ]; do
@@ -264,7 +266,7 @@ while [ $# -gt 0 ]; do
         --server) [ "${2:-}" = 11.8 ] || misused "--server takes 11.8; without it, the tests use the installed server"; server=11.8-; shift ;;
         --minutes) [[ ${2:-} =~ ^(0|[1-9][0-9]*)$ ]] || misused "--minutes takes a number"; minutes=$2; shift ;;
         --only) [ -n "${2:-}" ] || misused "--only takes a pattern"; tiers+=" only" pattern=$2; shift ;;
-        backup:?* | migration:?*) tiers+=" $1" ;;
+        backup:?* | migration:?* | generated:?*) tiers+=" $1" ;;
         *) [[ " $all " == *" $1 "* ]] || misused "there is no tier $1"; tiers+=" $1" ;;
     esac
     shift
@@ -276,6 +278,7 @@ tiers=${tiers:-$default $default_parts}
 wants() { [[ " $tiers " == *" $1 "* ]]; }
 # The workers of the cluster suites come last, because they fill whatever time the others leave.
 parts=()
+for name in $tiers; do [[ $name != generated:* ]] || parts+=("$name"); done
 for name in generated faults upgrade options drivers suite benchmark capture unit only; do ! wants $name || parts+=("$name"); done
 if wants component; then parts+=("$server"component); fi
 if wants cluster; then parts+=("$server"cluster-{1,2,3}); fi
@@ -303,7 +306,7 @@ if wants fuzz; then chrt --idle 0 scripts/test/fuzz.sh --build >/dev/null 2>&1 &
 # They wait for timeouts much of the time.
 for name in "${parts[@]}"; do
     leave_running 2
-    begin "$name"
+    if [[ $name != generated:* ]] || has_time_for "$name"; then begin "$name"; fi
 done
 leave_running 0
 wait
