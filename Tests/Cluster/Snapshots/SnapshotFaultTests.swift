@@ -65,7 +65,7 @@ extension LongTier {
             }
         }
 
-        @Test func `a slave that takes nothing does not hold the copy up for good`() throws {
+        @Test func `a donor ends a snapshot that its slave has stopped reading`() throws {
             let settings = ["replication": #"{"heartbeatMs": 200, "peerTimeoutMs": 1500, "sendBufferBytes": 65536}"#]
             try Cluster.run(slaves: 0, settings) { cluster in
                 try cluster.fillUnreplayable()
@@ -101,7 +101,9 @@ extension LongTier {
                 try slave.launch()
                 try cluster.requireFollowing()
                 #expect(slave.logText.contains("the old files are put back"))
-                try waitUntil("that is on record") { try slave.connect().rows(".events").contains { $0.contains("no snapshot to be had") } }
+                try waitUntil("the audit log has the failure") {
+                    try slave.connect().rows(".events").contains { $0.contains("no snapshot to be had") }
+                }
             }
         }
 
