@@ -318,7 +318,7 @@ let testTargets: [Target] = [
     tests(
         "Tests/Component/Cluster/SnapshotsTests",
         ["ClusterModel", "EventLoop", "Replication", "ReplicationLog", "Snapshots", "ComponentHarness", "TextProtocol"]),
-    tests("Tests/Component/MariaDB/LocalDatabaseTests", ["LocalDatabase"]),
+    tests("Tests/Component/MariaDB/LocalDatabaseTests", ["ClusterModel", "LocalDatabase"]),
     tests(
         "Tests/Component/MariaDB/MariaDBConnectorTests",
         ["BinlogFormat", "ClusterModel", "EventLoop", "MariaDBConnector", "MySQLProtocol", "StatementGate", "SystemIO", "ComponentHarness"]),

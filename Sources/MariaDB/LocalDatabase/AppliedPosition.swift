@@ -27,6 +27,7 @@ package final class AppliedPosition: Sendable {
         var quorumLimit: Position?
         /// The smaller of the quorum limit and the database's position at the last poll.
         var releasedAtLastPoll = Position.start
+        var pendingCommits: PendingCommits = PendingCommits()
         var generation = 0
         var lastClientCommit: Position?
         var waiters: [Waiter] = []
@@ -39,6 +40,7 @@ package final class AppliedPosition: Sendable {
         mutating func advance(_ position: Position) -> [Waiter] {
             guard value < position else { return [] }
             value = position
+            pendingCommits.remove(upTo: position)
             guard !waiters.isEmpty else { return [] }
             let reached = waiters.filter { $0.position <= position }
             waiters.removeAll { $0.position <= position }
@@ -87,12 +89,30 @@ package final class AppliedPosition: Sendable {
     /// Sets the callback that requests faster polling. It is called, on any thread, when a wait for an unapplied position begins.
     package func setWaitObserver(_ body: @escaping @Sendable () -> Void) { state.withLock { $0.onWaitBegan = body } }
 
+    /// Records a transaction of the binlog that a poll must not count as applied before `recordSnapshot` has confirmed it.
+    package func recordPendingCommit(_ position: Position, after previous: Position, endingAt end: BinlogCoordinates) {
+        state.withLock { if $0.value < position { $0.pendingCommits.add(position, after: previous, endingAt: end) } }
+    }
+
+    /// Whether the next poll needs `recordSnapshot`. Under load it rarely does, because a client's commit confirms all earlier ones.
+    package var needsSnapshot: Bool {
+        state.withLock { state in
+            guard state.quorumLimit != nil, let limit = state.pendingCommits.visibleLimit else { return false }
+            return max(state.value, limit) < state.releasedAtLastPoll
+        }
+    }
+
+    /// Records the database's snapshot coordinates. `noCommitWaits` says that, after those were read, no commit waited for its release.
+    package func recordSnapshot(at coordinates: BinlogCoordinates, noCommitWaits: Bool) {
+        state.withLock { $0.pendingCommits.remove(inSnapshotAt: coordinates, notWaiting: noCommitWaits ? $0.releasedAtLastPoll : .start) }
+    }
+
     /// Records a polled position of the database. The value never decreases.
     package func recordPolledPosition(to position: Position) {
         let reached = state.withLock { state -> [Waiter] in
             guard let limit = state.quorumLimit else { return state.advance(position) }
-            // A commit that the quorum has released takes a moment to become visible, so it counts as applied one poll later.
-            let reached = state.advance(state.releasedAtLastPoll)
+            // A released commit counts one poll later, and only if it is no longer pending.
+            let reached = state.advance(min(state.releasedAtLastPoll, state.pendingCommits.visibleLimit ?? limit))
             state.releasedAtLastPoll = min(position, limit)
             return reached
         }
@@ -104,6 +124,7 @@ package final class AppliedPosition: Sendable {
         state.withLock {
             $0.value = .start
             $0.releasedAtLastPoll = .start
+            $0.pendingCommits = PendingCommits()
             $0.quorumLimit = nil
             $0.sampledCommits = []
             $0.lastClientCommit = nil

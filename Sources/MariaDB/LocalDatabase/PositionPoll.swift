@@ -6,6 +6,7 @@ import MariaDBConnector
 @LoopActor package final class PositionPoll {
     private static let intervalWithWaitersMs = 2
     private static let intervalWhenBehindMs = 20
+    private static let waitingCommitsVariable: String = "rpl_semi_sync_master_wait_sessions"
 
     private let loop: EventLoop
     private let control: ControlConnection
@@ -65,6 +66,31 @@ import MariaDBConnector
     private func queryPosition() {
         guard !isQueryInFlight else { return }
         isQueryInFlight = true
+        guard appliedPosition.needsSnapshot else { return readPosition() }
+        readStatus(like: "binlog_snapshot_%") { [self] status in
+            guard let file = status["binlog_snapshot_file"], let offset = status["binlog_snapshot_position"].flatMap({ UInt64($0) }) else {
+                return readPosition()
+            }
+            let snapshot: BinlogCoordinates = BinlogCoordinates(file: Array(file.utf8), offset: offset)
+            appliedPosition.recordSnapshot(at: snapshot, noCommitWaits: false)
+            guard appliedPosition.needsSnapshot else { return readPosition() }
+            readStatus(like: Self.waitingCommitsVariable) { [self] status in
+                if status[Self.waitingCommitsVariable] == "0" { appliedPosition.recordSnapshot(at: snapshot, noCommitWaits: true) }
+                readPosition()
+            }
+        }
+    }
+
+    /// Reads status variables by their lowercase names. The result is empty after an error or after `stop`. Unlike a WHERE clause, a pattern
+    /// keeps the server from computing the other variables.
+    private func readStatus(like pattern: String, done: @escaping @LoopActor ([String: String]) -> Void) {
+        control.query("SHOW GLOBAL STATUS LIKE '\(pattern)'") { [self] result in
+            let rows: [[String?]] = isStopped ? [] : (try? result.get())?.rows ?? []
+            done(Dictionary(rows.map { (($0[0] ?? "").lowercased(), $0[1] ?? "") }) { first, _ in first })
+        }
+    }
+
+    private func readPosition() {
         control.query(sql) { [weak self] result in
             guard let self else { return }
             self.isQueryInFlight = false

@@ -199,6 +199,10 @@ import SystemIO
     }
 
     private func recordSynced(_ position: Position) {
+        if consumer?.delaysCommits ?? false {
+            let previous: Position = max(syncedPosition, streamStart)
+            replicationLog.database.appliedPosition.recordPendingCommit(position, after: previous, endingAt: pendingAcks.coordinates)
+        }
         syncedPosition = position
         if readAheadTail == nil, consumer?.readsAhead() ?? false { startReadAhead() }
         readAheadTail?.sent(upTo: pendingAcks.coordinates, isAll: position == lastTransaction)

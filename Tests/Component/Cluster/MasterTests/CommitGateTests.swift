@@ -100,6 +100,44 @@ import TextProtocol
         }
     }
 
+    /// The limit moves without the acknowledgement, as if the database were slow to commit. The second write rotates the binlog, and
+    /// the checkpoint event of that rotation usually follows the third.
+    @Test func `a released commit counts as applied only when the database shows it`() async throws {
+        try await withMaster { master in
+            let context = master.host.context
+            let poll = try await onLoop { _ in PositionPoll(context.database, as: .master, idleMs: 2) }
+            try await onLoop { _ in
+                context.database.positionConnection.setTarget(context.adminTarget)
+                poll.start()
+            }
+            try await master.server.sql("SET GLOBAL max_binlog_size=8192")
+            for id in 1...3 {
+                let padding = String(repeating: "x", count: id == 2 ? 9000 : 1)
+                let before = master.gate.localDurablePosition
+                let written = insert(master.server, "INSERT INTO test.t VALUES (/* \(padding) */ \(id))")
+                try await until("the write in the binlog") { before < master.gate.localDurablePosition }
+                let position = master.gate.localDurablePosition
+                context.appliedPosition.quorumLimit = position
+                let selects = { try await Int(master.server.sql("SHOW GLOBAL STATUS LIKE 'Com_select'")["Value"] ?? "") ?? 0 }
+                let goal = try await selects() + 10
+                let deadline = ContinuousClock.now + .seconds(30)
+                while try await selects() < goal, .now < deadline { try await Task.sleep(for: .milliseconds(2)) }
+                try #require(try await selects() >= goal, "the node polls")
+                #expect(context.appliedPosition.value == before)
+                try await onLoop { _ in master.gate.recordAck(by: master.slaves[0], to: position) }
+                try await until("the applied position") { context.appliedPosition.value == position }
+                #expect(try await count(master.server) == "\(id)")
+                try await written.value
+            }
+            let files = try await master.server.sql("SHOW BINARY LOGS").rows
+            #expect(files.contains { Int($0[1] ?? "") ?? 0 > 9000 } && Int(files.last?[1] ?? "") ?? 0 < 8192, "the binlog was rotated")
+            try await onLoop { _ in
+                poll.stop()
+                context.database.positionConnection.setTarget(nil)
+            }
+        }
+    }
+
     @Test func `what waits is let go when commits are to wait for nobody any more`() async throws {
         try await withMaster { master in
             let before = master.gate.localDurablePosition
