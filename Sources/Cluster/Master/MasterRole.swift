@@ -46,7 +46,6 @@ import SystemIO
     private let positionPoll: PositionPoll
     private var heartbeatTimer: TimerID?
     private var isStopped = false
-    private var lastHeartbeatPosition = Position.start
 
     /// - Parameter replica: the replica to take over if this node was elected, or nil if the database is already a master's.
     ///
@@ -313,7 +312,7 @@ import SystemIO
         profile.verification = delegate.verificationText
         profile.configurationFingerprint = context.configurationFingerprint
         for slave in slaves { slave.sendUpdate(profile) }
-        for slave in slaves where slave.wantsVote == false { if let id = slave.member?.id { membershipDriver.demoteVoter(id) } }
+        reviewVotes()
         sendHeartbeats()
         checkAbsentMembers()
         delegate.snapshots.tick()
@@ -322,10 +321,15 @@ import SystemIO
         scheduleHeartbeat()
     }
 
+    private func reviewVotes() {
+        for slave in slaves where slave.wantsVote == false { if let id = slave.member?.id { membershipDriver.demoteVoter(id) } }
+        let candidates: [NodeID] = slaves.filter { $0.hasMatchingLog && $0.wantsVote != false }.compactMap { $0.member?.id }
+        if membershipDriver.countsAbandonedLearner(candidates: Set(candidates)) { configureGate() }
+    }
+
     private func sendHeartbeats() {
         readIndexRounds.beginRound()
         let heartbeat = currentHeartbeat
-        lastHeartbeatPosition = heartbeat.position
         for slave in slaves { slave.sendHeartbeat(heartbeat) }
     }
 
@@ -375,7 +379,10 @@ import SystemIO
         commitGate.recordAck(by: id, to: slave.lastAck.received)
         guard membershipDriver.configuration.member(id)?.kind == .learner else { return shipping.pacer.recordAck(by: id, to: slave.lastAck.received) }
         guard slave.wantsVote == true else { return }
-        membershipDriver.promoteLearner(id, keepsUp: slave.lastAck.received >= lastHeartbeatPosition)
+        let hasCaughtUp: Bool = slave.catchUpRounds.hasCaughtUp(
+            received: slave.lastAck.received, committed: max(commitGate.quorumWatermark, advertisedPosition), nowMs: EventLoop.nowMs(),
+            limitMs: context.settings.failover.electionTimeoutMs)
+        if hasCaughtUp { membershipDriver.promoteLearner(id) }
     }
 
     private func commitLimitMoved() { shipping.commitLimitMoved(to: commitGate.commitLimit) }

@@ -141,9 +141,14 @@ package import SystemIO
         }
     }
 
-    /// Promotes a learner to a voter if it has caught up (`keepsUp`).
-    package func promoteLearner(_ id: NodeID, keepsUp: Bool) {
-        guard keepsUp, let member = configuration.member(id), member.kind == .learner else { return }
+    /// Whether commits still count a learner that is not among `candidates`, the connected nodes that want a vote.
+    func countsAbandonedLearner(candidates: Set<NodeID>) -> Bool {
+        memberChanges?.countsAbandonedLearner(commitGate.quorumTracker, candidates: candidates) ?? false
+    }
+
+    /// Promotes a learner that has caught up to a voter.
+    package func promoteLearner(_ id: NodeID) {
+        guard let member = configuration.member(id), member.kind == .learner else { return }
         do throws(Problem) {
             // Try twice, because the first call may only adjust the commit quorum and leave the node a learner.
             for _ in 0..<2 where configuration.member(id)?.kind == .learner {

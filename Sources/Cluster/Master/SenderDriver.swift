@@ -186,6 +186,8 @@ package import Replication
 
     var slaveProtocolVersion: ProtocolVersion { machine.slaveVersion }
 
+    var catchUpRounds: CatchUpRounds = CatchUpRounds()
+
     var profile: NodeProfile? { machine.slaveProfile }
     /// Whether the slave should vote. The cluster's configuration can change that, so it is nil while their copies differ.
     var wantsVote: Bool? {

@@ -114,7 +114,6 @@ extension Reconfiguration.Refusal {
         case .logNotCommitted: "too few nodes hold what was written before the last change"
         case .moreThanOneVoter: "one voter at a time"
         case .noVoterLeft: "a cluster needs a node with data"
-        case .learnerBehind(let id): "node \(id) does not hold all committed transactions yet"
         case .blockedByWitness: "the voting data nodes can't change while there is a witness: first .remove the witness"
         case .witnessNeedsEvenVoters: "a witness joins an even number of data nodes that vote"
         }

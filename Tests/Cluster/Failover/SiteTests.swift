@@ -26,6 +26,27 @@ extension ClusterTier {
             }
         }
 
+        @Test func `distant slaves get their votes although writes never pause`() throws {
+            let automatic = ["failover": #"{"mode": "automatic"}"#]
+            try Cluster.run(slaves: 0, automatic) { cluster in
+                for sql in ["CREATE DATABASE d", "CREATE TABLE d.t (i INT PRIMARY KEY)"] { try cluster.master.connect().ok(sql) }
+                let proxy = try LinkProxy(to: cluster.master.port)
+                defer { proxy.stop() }
+                proxy.delay(by: .milliseconds(100))
+                let writer = try Writer(cluster.master, from: 1)
+                // The third node is near, so that commits need no distant one until the fourth votes.
+                for number in 2...4 {
+                    try cluster.add("node\(number)", automatic, through: number == 3 ? nil : proxy.port).launch()
+                    try waitUntil("node \(number) votes", within: 60) { try cluster.master.status("members").hasSuffix("\(number)=voter") }
+                }
+                #expect(try cluster.master.status("commits") == "commits wait until 3 nodes hold them")
+                let count = try writer.end()
+                for node in cluster.nodes {
+                    try waitUntil("\(node.name) has all rows") { (try? node.connect().run("SELECT COUNT(*) FROM d.t").rows) == [["\(count)"]] }
+                }
+            }
+        }
+
         @Test func `the master returns to its site, and a slave without a vote takes over only by force`() throws {
             try Cluster.run(slaves: 1, settings("a")) { cluster in
                 let (first, second) = (cluster.master, cluster.slave(1))

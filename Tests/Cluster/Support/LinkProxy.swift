@@ -13,6 +13,7 @@ final class LinkProxy: Sendable {
         var came: [Way: Int] = [:]
         /// What each connection forwards each way; nil: all it can.
         var bytesPerSecond: Int?
+        var delay = Duration.zero
         var isFrameUnwanted = false
         var framesDropped = 0
         var withholdsLog = false
@@ -58,6 +59,9 @@ final class LinkProxy: Sendable {
     func hold(_ way: Way) { state.withLock { _ = $0.held.insert(way) } }
     func letGo(_ way: Way) { state.withLock { _ = $0.held.remove(way) } }
     func came(_ way: Way) -> Int { state.withLock { $0.came[way] ?? 0 } }
+
+    /// Everything arrives at least this much later, in each direction.
+    func delay(by duration: Duration) { state.withLock { $0.delay = duration } }
 
     /// The next frame that begins with an event is not forwarded.
     func dropNextEvents() { state.withLock { $0.isFrameUnwanted = true } }
@@ -116,6 +120,7 @@ final class LinkProxy: Sendable {
     private func pump(_ from: Int32, _ to: Int32, _ way: Way) {
         var (chunk, pending) = ([UInt8](repeating: 0, count: 1 << 16), [UInt8]())
         var look = pollfd(fd: from, events: Int16(POLLIN), revents: 0)
+        var delayed: [(due: ContinuousClock.Instant, bytes: [UInt8])] = []
         let cutCount = state.withLock { $0.cutCount }
         loop: while true {
             let rate = state.withLock { $0.bytesPerSecond }
@@ -128,10 +133,11 @@ final class LinkProxy: Sendable {
                     if $0.changesNext { chunk[count / 2] ^= 1 }
                     $0.changesNext = false
                 }
-                pending += chunk[..<count]
+                delayed.append((.now + state.withLock { $0.delay }, Array(chunk[..<count])))
                 // The time that a line of that rate is busy with it.
                 if let rate { usleep(UInt32(count * 1_000_000 / rate)) }
             }
+            while let first = delayed.first, first.due <= .now { pending += delayed.removeFirst().bytes }
             let (isHeld, isOver) = state.withLock { ($0.held.contains(way), $0.isOver || $0.cutCount != cutCount) }
             if isOver { break loop }
             if !isHeld, !pending.isEmpty {

@@ -16,8 +16,13 @@ extension SimulatedNode {
         reviewInSync()
         reviewSplit()
         reviewSites()
+        reviewPromotions()
         if cluster.chance(cluster.breaks(.reconfigureAtOnce) ? 20 : cluster.weather.churnPercent) { cluster.changeMembers() }
         put(.heartbeat, inUs: SimulatedCluster.heartbeatMs * 1000)
+    }
+
+    private var advertisedPosition: Position {
+        leading?.takeover.map { $0.phase == .serving ? log.position(applied) : Position($0.epochMarker) } ?? log.position(applied)
     }
 
     func sendHeartbeats() {
@@ -26,10 +31,8 @@ extension SimulatedNode {
         let number = leading.reads.lastHeartbeatNumber
         leading.sentMs[number] = nowMs
         leading.sentMs[number &- 256] = nil
-        leading.lastHeartbeatPosition =
-            leading.takeover.map { $0.phase == .serving ? log.position(applied) : Position($0.epochMarker) } ?? log.position(applied)
         self.leading = leading
-        let heartbeat = Heartbeat(number: number, position: leading.lastHeartbeatPosition, commitment: commitment)
+        let heartbeat = Heartbeat(number: number, position: advertisedPosition, commitment: commitment)
         for peer in leading.peers.values.sorted(by: { $0.link < $1.link }) { cluster.send(.heartbeat(heartbeat), on: peer.link, toLeader: false) }
         answerReads()
     }
@@ -82,7 +85,10 @@ extension SimulatedNode {
         if ack.members != peer.ack.members { installed(by: id, ack.members) }
         guard peer.member.kind != .witness else { return }
         if leading?.quorum.acked(by: id, to: ack.received) == true { watermarkMoved() }
-        promote(id, keepsUp: ack.received >= leading?.lastHeartbeatPosition ?? .start)
+        let (committed, now) = (max(leading?.quorum.watermark ?? .start, advertisedPosition), nowMs)
+        let hasCaughtUp = leading?.peers[place]?.catchUpRounds.hasCaughtUp(
+            received: ack.received, committed: committed, nowMs: now, limitMs: SimulatedCluster.electionTimeoutMs)
+        promote(id, keepsUp: hasCaughtUp == true)
         successorAcknowledged(id)
         if let marker = leading?.takeover?.epochMarker, ack.received < Position(marker) { tenderMoment() }
     }

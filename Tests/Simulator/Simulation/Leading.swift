@@ -13,6 +13,7 @@ struct Leading {
         /// How many entries went to it.
         var sent = 0
         var ack = Ack()
+        var catchUpRounds = CatchUpRounds()
     }
 
     struct Read {
@@ -42,7 +43,6 @@ struct Leading {
     var peers: [Int: Peer] = [:]
     /// When the last heartbeats were sent.
     var sentMs: [UInt64: Int] = [:]
-    var lastHeartbeatPosition = Position.start
     /// How many the watermark covers; 0 before it moved.
     var watermarkCount = 0
     /// Up to where its database applies the journal.

@@ -128,6 +128,12 @@ extension SimulatedNode {
         }
     }
 
+    func reviewPromotions() {
+        guard let leading else { return }
+        let candidates = leading.peers.filter { $0.value.isMatched && cluster.nodes[$0.key].wantsVote }.map(\.value.member.id)
+        if leading.changes?.countsAbandonedLearner(leading.quorum, candidates: Set(candidates)) == true { configureGate() }
+    }
+
     func demote(_ id: NodeID) {
         guard configuration.member(id)?.kind == .voter else { return }
         _ = try? change { changes, facts throws(MembershipRefusal) in ((), try changes.demote(id, facts)) }

@@ -63,6 +63,12 @@ package struct QuorumTracker: Sendable {
         requiredCopies > 0 && voters.count { self.position(of: $0) >= position } >= requiredCopies
     }
 
+    /// Whether the copy on `node` counts.
+    package func counts(_ node: NodeID) -> Bool { voters.contains(node) }
+
+    /// Returns how many of `nodes` store every committed transaction.
+    package func copiesOfWatermark(among nodes: Set<NodeID>) -> Int { nodes.count { $0 == ownID || position(of: $0) >= watermark } }
+
     /// Whether too few nodes are reachable to commit anything. `reachable` contains the reachable slaves.
     package func isQuorumLost(reachable: Set<NodeID>) -> Bool {
         voters.count { $0 != ownID && reachable.contains($0) } + (voters.contains(ownID) ? 1 : 0) < requiredCopies

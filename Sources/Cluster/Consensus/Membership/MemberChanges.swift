@@ -172,15 +172,29 @@ package struct MemberChanges: Sendable {
         guard rest.isMajority(here) else { throw .tooFewLeft(away: rest.voters.filter { !here.contains($0) }) }
     }
 
-    /// Promotes a learner that has caught up to voter. If this returns a `requireCopies` action, perform it and call this method again.
+    /// Promotes a learner that has caught up (`CatchUpRounds`) to voter. If this returns a `requireCopies` action, perform it and call this
+    /// method again.
+    ///
+    /// Every acknowledged write must already have the number of copies that the new voters require. The learner need not have one of them.
     package mutating func promote(_ id: NodeID, _ facts: ClusterView) throws(MembershipRefusal) -> [Action] {
         guard let member = configuration.member(id), member.kind == .learner else { return [] }
+        guard configuration.witness == nil else { throw .notYet(.blockedByWitness) }
+        if let refusal = reconfiguration?.reasonToWait(facts.quorum) { throw .notYet(refusal) }
         let voters = Set(configuration.dataVoters + [id])
         let copies = facts.rules.requiredCopies(voters.count)
-        // A new voter must have every acknowledged write, so first stop acknowledging writes that only the master stores.
-        if configuration.witness == nil, facts.quorum.requiredCopies < 2, copies > 1 { return [.requireCopies(voters: voters, copies: copies)] }
-        guard facts.quorum.position(of: id) >= facts.quorum.watermark else { throw .notYet(.learnerBehind(id)) }
+        // Commits first adopt the new quorum, which implies the present one. It does not imply the in-sync set of a witness that has just
+        // been removed, unless that is the master alone.
+        if facts.quorum.requiredCopies < copies, facts.quorum.requiredCopies < 2 || configuration.dataVoters.allSatisfy(facts.quorum.counts) {
+            return [.requireCopies(voters: voters, copies: copies)]
+        }
+        guard facts.quorum.copiesOfWatermark(among: voters) >= min(copies, voters.count) else { throw .notYet(.logNotCommitted) }
         return try changeMembers(to: configuration.members.map { $0.id == id ? $0.withKind(.voter) : $0 }, list.removedMembers, facts)
+    }
+
+    /// Whether commits still count a learner whose promotion was abandoned. `candidates` are the connected nodes that want a vote. If so, the
+    /// caller must restore the quorum of the current voters.
+    package func countsAbandonedLearner(_ quorum: QuorumTracker, candidates: Set<NodeID>) -> Bool {
+        configuration.members.contains { $0.kind == .learner && quorum.counts($0.id) && !candidates.contains($0.id) }
     }
 
     /// An excluded node has joined the forced side, so it may be admitted from now on.

@@ -21,8 +21,6 @@ package struct Reconfiguration: Sendable {
         case logNotCommitted
         case moreThanOneVoter
         case noVoterLeft
-        /// The learner would become a voter before it has all committed entries.
-        case learnerBehind(NodeID)
         /// The voting data nodes cannot change while the cluster has a witness.
         case blockedByWitness
         /// A witness may only be added to an even number of voters.
@@ -74,9 +72,6 @@ package struct Reconfiguration: Sendable {
         guard !next.dataVoters.isEmpty else { throw .noVoterLeft }
         guard Set(next.voters).symmetricDifference(configuration.voters).count <= 1 else { throw .moreThanOneVoter }
         try validateChange(witnessOf: next, copies: quorum.requiredCopies)
-        for new in next.dataVoters where !configuration.dataVoters.contains(new) {
-            guard quorum.position(of: new) >= quorum.watermark else { throw .learnerBehind(new) }
-        }
         return adoptConfiguration(next, logEnd: logEnd)
     }
 

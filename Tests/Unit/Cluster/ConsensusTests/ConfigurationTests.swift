@@ -71,8 +71,6 @@ import Testing
         #expect(machine.reasonToWait(counted) == .logNotCommitted)
         #expect(throws: Reconfiguration.Refusal.logNotCommitted) { try machine.propose(four(), quorum: counted, logEnd: at(2, 1, 20)) }
         _ = counted.acked(by: node(3), to: at(2, 1, 20))
-        #expect(throws: Reconfiguration.Refusal.learnerBehind(node(4))) { try machine.propose(four(), quorum: counted, logEnd: at(2, 1, 20)) }
-        _ = counted.acked(by: node(4), to: at(2, 1, 20))
         let next = Configuration(stamp: ConfigurationStamp(epoch: epoch(2), version: 7), members: four())
         #expect(try machine.propose(four(), quorum: counted, logEnd: at(2, 1, 20)) == [.install(next), .send(next)])
     }

@@ -116,7 +116,6 @@ private func named(_ id: UInt32, _ uuid: String, _ kind: Member.Kind = .voter) -
         var (changes, _) = founded()
         for uuid in ["a", "b"] { _ = try changes.admit(applicant(uuid), facts()) }
         let two: Set<NodeID> = [node(1), node(2)]
-        #expect(throws: MembershipRefusal.notYet(.learnerBehind(node(2)))) { try changes.promote(node(2), facts()) }
         _ = try changes.promote(node(2), facts(acked: [node(2)]))
         #expect(changes.list.configuration.dataVoters == two.sorted())
 

@@ -41,6 +41,10 @@ private func run(_ seed: UInt64, steps: Int, _ broken: BrokenRule? = nil) -> Sim
         #expect(sum.siteHandovers > 20 && sum.demotions > 20)
     }
 
+    @Test func `a learner that is always one round trip behind gets its vote`() {
+        #expect(run(3772, steps: 2000).violation == nil)
+    }
+
     @Test func `a seed gives the same run each time`() {
         var stories: [[String]] = [[], []]
         for number in 0..<2 {
