@@ -58,9 +58,13 @@ package struct QuorumTracker: Sendable {
     /// Whether the master itself durably stores the epoch's first entry, and with it the log that it inherited.
     package var hasSyncedEpochStart: Bool { ownDurablePosition.sequence >= epochStartSequence }
 
-    /// Whether enough of the *current* voters store everything up to `position`.
+    /// Whether all voters store the epoch's first entry. It is then safe, even if they are too few to commit it.
+    package var allVotersStoreEpochStart: Bool { voters.allSatisfy { position(of: $0).sequence >= epochStartSequence } }
+
+    /// Whether enough of the *current* voters store everything up to `position`. If they are fewer than the required copies, all suffice,
+    /// because the cluster could otherwise never add the missing ones.
     package func isStoredByQuorum(_ position: Position) -> Bool {
-        requiredCopies > 0 && voters.count { self.position(of: $0) >= position } >= requiredCopies
+        requiredCopies > 0 && voters.count { self.position(of: $0) >= position } >= min(requiredCopies, voters.count)
     }
 
     /// Whether the copy on `node` counts.

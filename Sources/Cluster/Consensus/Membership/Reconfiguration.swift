@@ -56,7 +56,7 @@ package struct Reconfiguration: Sendable {
 
     package func reasonToWait(_ quorum: QuorumTracker) -> Refusal? {
         guard configuration.isMajority(installedBy) else { return .notInstalled }
-        guard quorum.hasCommittedEpoch else { return .epochNotCommitted }
+        guard quorum.hasCommittedEpoch || quorum.allVotersStoreEpochStart else { return .epochNotCommitted }
         // Require a quorum of *this* configuration: the watermark may have advanced under the previous one.
         return quorum.isStoredByQuorum(logEndAtChange) ? nil : .logNotCommitted
     }
