@@ -323,7 +323,8 @@ import SystemIO
 
     private func reviewVotes() {
         for slave in slaves where slave.wantsVote == false { if let id = slave.member?.id { membershipDriver.demoteVoter(id) } }
-        let candidates: [NodeID] = slaves.filter { $0.hasMatchingLog && $0.wantsVote != false }.compactMap { $0.member?.id }
+        let responsive: [SenderDriver] = slaves.filter { $0.lastSeenMs(nowMs: EventLoop.nowMs()) <= context.settings.failover.electionTimeoutMs }
+        let candidates: [NodeID] = responsive.filter { $0.hasMatchingLog && $0.wantsVote != false }.compactMap { $0.member?.id }
         if membershipDriver.countsAbandonedLearner(candidates: Set(candidates)) { configureGate() }
     }
 
@@ -379,10 +380,14 @@ import SystemIO
         commitGate.recordAck(by: id, to: slave.lastAck.received)
         guard membershipDriver.configuration.member(id)?.kind == .learner else { return shipping.pacer.recordAck(by: id, to: slave.lastAck.received) }
         guard slave.wantsVote == true else { return }
-        let hasCaughtUp: Bool = slave.catchUpRounds.hasCaughtUp(
+        let verdict: CatchUpRounds.Verdict = slave.catchUpRounds.recordAck(
             received: slave.lastAck.received, committed: max(commitGate.quorumWatermark, advertisedPosition), nowMs: EventLoop.nowMs(),
             limitMs: context.settings.failover.electionTimeoutMs)
-        if hasCaughtUp { membershipDriver.promoteLearner(id) }
+        switch verdict {
+        case .behind: return
+        case .caughtUp: membershipDriver.promoteLearner(id)
+        case .tooSlow: context.log.info("a node can't vote yet", ["node": "\(id)", "why": "it stays more than failover.electionTimeoutMs behind"])
+        }
     }
 
     private func commitLimitMoved() { shipping.commitLimitMoved(to: commitGate.commitLimit) }

@@ -141,7 +141,7 @@ package import SystemIO
         }
     }
 
-    /// Whether commits still count a learner that is not among `candidates`, the connected nodes that want a vote.
+    /// Whether commits still count a learner that is not among `candidates`, the responsive nodes that want a vote.
     func countsAbandonedLearner(candidates: Set<NodeID>) -> Bool {
         memberChanges?.countsAbandonedLearner(commitGate.quorumTracker, candidates: candidates) ?? false
     }

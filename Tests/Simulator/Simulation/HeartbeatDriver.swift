@@ -86,9 +86,9 @@ extension SimulatedNode {
         guard peer.member.kind != .witness else { return }
         if leading?.quorum.acked(by: id, to: ack.received) == true { watermarkMoved() }
         let (committed, now) = (max(leading?.quorum.watermark ?? .start, advertisedPosition), nowMs)
-        let hasCaughtUp = leading?.peers[place]?.catchUpRounds.hasCaughtUp(
+        let verdict = leading?.peers[place]?.catchUpRounds.recordAck(
             received: ack.received, committed: committed, nowMs: now, limitMs: SimulatedCluster.electionTimeoutMs)
-        promote(id, keepsUp: hasCaughtUp == true)
+        promote(id, keepsUp: verdict == .caughtUp)
         successorAcknowledged(id)
         if let marker = leading?.takeover?.epochMarker, ack.received < Position(marker) { tenderMoment() }
     }

@@ -130,7 +130,8 @@ extension SimulatedNode {
 
     func reviewPromotions() {
         guard let leading else { return }
-        let candidates = leading.peers.filter { $0.value.isMatched && cluster.nodes[$0.key].wantsVote }.map(\.value.member.id)
+        let responsive = leading.peers.filter { nowMs - $0.value.heardMs <= SimulatedCluster.electionTimeoutMs }
+        let candidates = responsive.filter { $0.value.isMatched && cluster.nodes[$0.key].wantsVote }.map(\.value.member.id)
         if leading.changes?.countsAbandonedLearner(leading.quorum, candidates: Set(candidates)) == true { configureGate() }
     }
 

@@ -191,7 +191,7 @@ package struct MemberChanges: Sendable {
         return try changeMembers(to: configuration.members.map { $0.id == id ? $0.withKind(.voter) : $0 }, list.removedMembers, facts)
     }
 
-    /// Whether commits still count a learner whose promotion was abandoned. `candidates` are the connected nodes that want a vote. If so, the
+    /// Whether commits still count a learner whose promotion was abandoned. `candidates` are the responsive nodes that want a vote. If so, the
     /// caller must restore the quorum of the current voters.
     package func countsAbandonedLearner(_ quorum: QuorumTracker, candidates: Set<NodeID>) -> Bool {
         configuration.members.contains { $0.kind == .learner && quorum.counts($0.id) && !candidates.contains($0.id) }

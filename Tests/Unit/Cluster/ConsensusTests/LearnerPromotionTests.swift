@@ -5,16 +5,21 @@ import Testing
 @Suite struct LearnerPromotionTests {
     private let rules = ElectionRules(isAutomatic: false, mayLoseWrites: false) { $0 >= 3 ? $0 / 2 + 1 : 1 }
 
-    private func answers(_ reports: [(received: UInt64, committed: UInt64, nowMs: Int)]) -> [Bool] {
+    private func answers(_ reports: [(received: UInt64, committed: UInt64, nowMs: Int)]) -> [CatchUpRounds.Verdict] {
         var rounds = CatchUpRounds()
-        return reports.map { rounds.hasCaughtUp(received: at(1, 1, $0.received), committed: at(1, 1, $0.committed), nowMs: $0.nowMs, limitMs: 1000) }
+        return reports.map { rounds.recordAck(received: at(1, 1, $0.received), committed: at(1, 1, $0.committed), nowMs: $0.nowMs, limitMs: 1000) }
     }
 
     @Test func `a learner has caught up when it has everything, or after a short round`() {
-        #expect(answers([(9, 9, 0)]) == [true])
-        #expect(answers([(1, 9, 0), (8, 9, 10), (9, 9, 60_000)]) == [false, false, true])
-        #expect(answers([(5, 9, 0), (8, 12, 40), (9, 13, 80)]) == [false, false, true])
-        #expect(answers([(1, 900, 0), (900, 950, 5000), (950, 960, 6001), (960, 970, 6200)]) == [false, false, false, true])
+        #expect(answers([(9, 9, 0)]) == [.caughtUp])
+        #expect(answers([(1, 9, 0), (8, 9, 10), (9, 9, 60_000)]) == [.behind, .behind, .caughtUp])
+        #expect(answers([(5, 9, 0), (8, 12, 40), (9, 13, 80)]) == [.behind, .behind, .caughtUp])
+        #expect(answers([(1, 900, 0), (900, 950, 5000), (950, 960, 6001), (960, 970, 6200)]) == [.behind, .behind, .behind, .caughtUp])
+    }
+
+    @Test func `a learner that stays too far behind is reported once`() {
+        let verdicts = answers([(1, 2, 0), (2, 3, 1200), (3, 4, 2400), (4, 5, 3600), (5, 6, 4800), (6, 7, 6000)])
+        #expect(verdicts == [.behind, .behind, .behind, .tooSlow, .behind, .behind])
     }
 
     /// The last of `count` members is a learner.
