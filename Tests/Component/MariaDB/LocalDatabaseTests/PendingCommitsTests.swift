@@ -36,11 +36,14 @@ import Testing
         #expect(commits.visibleLimit == at(8))
     }
 
-    @Test func `transactions beyond the limit are confirmed late, and never early`() {
-        let last = PendingCommits.runsMax + 10
+    @Test func `a full list confirms nothing early, and still follows steady writes`() {
+        let last = PendingCommits.listedMax + 10
         var commits = pending(1...last)
-        commits.remove(inSnapshotAt: place((last - 1) * 100), notWaiting: at(last))
-        #expect(commits.visibleLimit == at(PendingCommits.runsMax - 1))
+        commits.remove(inSnapshotAt: place(50), notWaiting: at(last))
+        commits.remove(inSnapshotAt: place((last - 2) * 100 + 40))
+        #expect(commits.visibleLimit == at(0))
+        commits.remove(inSnapshotAt: place((last - 1) * 100))
+        #expect(commits.visibleLimit == at(last - 1))
         commits.remove(inSnapshotAt: place(last * 100))
         #expect(commits.visibleLimit == nil)
     }
