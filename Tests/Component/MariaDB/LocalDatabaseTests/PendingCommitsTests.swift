@@ -38,10 +38,10 @@ import Testing
 
     @Test func `a full list confirms nothing early, and still follows steady writes`() {
         let last = PendingCommits.listedMax + 10
-        var commits = pending(1...last)
+        var commits = pending(5...last)
         commits.remove(inSnapshotAt: place(50), notWaiting: at(last))
         commits.remove(inSnapshotAt: place((last - 2) * 100 + 40))
-        #expect(commits.visibleLimit == at(0))
+        #expect(commits.visibleLimit == at(4))
         commits.remove(inSnapshotAt: place((last - 1) * 100))
         #expect(commits.visibleLimit == at(last - 1))
         commits.remove(inSnapshotAt: place(last * 100))
