@@ -105,12 +105,9 @@ package struct DatabaseTarget: Sendable {
 }
 
 extension LoginOptions {
-    /// - Parameter collationNumber: the ID from the client's handshake. An unknown ID is ignored, as the server would ignore it.
-    package init(countsFoundRows: Bool, sendsFiles: Bool, collationNumber: UInt8) {
-        let found = Int32(collationNumber) == Self.defaultCollationID ? nil : mariadb_get_charset_by_nr(UInt32(collationNumber))
-        self.init(countsFoundRows: countsFoundRows, sendsFiles: sendsFiles, collation: found.map { String(cString: $0.pointee.name) })
+    /// Returns the collation with this ID, if every supported series has it. libmariadb also lists those that only MySQL has.
+    package static func builtInCollation(id: UInt16) -> String? {
+        guard id <= 247, ![76, 100].contains(id) else { return nil }
+        return mariadb_get_charset_by_nr(UInt32(id)).map { String(cString: $0.pointee.name) }
     }
-
-    /// utf8mb4_general_ci, which libmariadb logs in with.
-    private static let defaultCollationID: Int32 = 45
 }

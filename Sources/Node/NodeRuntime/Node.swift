@@ -41,6 +41,7 @@ import TableChecksums
     private var onStopped: (@LoopActor () -> Void)?
     private var isFinishing = false
 
+    private lazy var addressBook: AddressBook = AddressBook(directory: context.directory.path, log: context.log)
     private(set) lazy var roles: RoleState = RoleState(
         context, elections: { [unowned self] in elections }, onChange: { [unowned self] in clients.nodeChanged() })
     private lazy var database: DatabaseSupervisor = DatabaseSupervisor(
@@ -135,10 +136,16 @@ import TableChecksums
             if !clients.sharedState.replicas.sortedByServerID.isEmpty { context.replicationLog.recordBinlogUse() }
             leaderSearch.tick()
             siteHandover.tick()
+            addressBook.tick(hosts: hostsInUse)
             context.warnIfCertificateExpires()
             context.log.flushSuppressedLines()
             scheduleTick()
         }
+    }
+
+    private var hostsInUse: Set<String> {
+        let others: [NodeAddress] = [context.settings.listenAddress, roles.masterAddress].compactMap(\.self)
+        return Set((context.membership.configuration.members.map(\.address) + others).map(\.host))
     }
 
     // MARK: Stopping

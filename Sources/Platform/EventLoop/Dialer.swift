@@ -1,4 +1,3 @@
-import Dispatch
 import Glibc
 package import SystemIO
 
@@ -15,7 +14,8 @@ package final class Dialer: DescriptorWatcher {
     /// success, `owner` takes ownership of the connected, non-blocking socket. If `owner` has been released, the socket is closed and
     /// `done` is not called.
     package init<Owner: AnyObject>(
-        _ loop: EventLoop, for owner: Owner, host: String, port: UInt16, timeoutMs: Int, done: @escaping (Owner, Result<Int32, SystemError>) -> Void
+        _ loop: EventLoop, for owner: Owner, host: String, port: UInt16, _ policy: HostAddresses.Policy = .lookUpFirst, timeoutMs: Int,
+        done: @escaping (Owner, Result<Int32, SystemError>) -> Void
     ) {
         self.loop = loop
         self.done = { [weak owner] result in
@@ -23,10 +23,8 @@ package final class Dialer: DescriptorWatcher {
             if case .success(let descriptor) = result { close(descriptor) }
         }
         timeoutTimer = loop.after(milliseconds: timeoutMs) { [weak self] in self?.finish(.failure(SystemError("connect", ETIMEDOUT))) }
-        loop.run(on: AsyncResolver.queue) {
-            Result { () throws(SystemError) in try Resolver.addresses(host: host, port: port, passive: false) }
-        } done: { [weak self] in
-            self?.handleResolution($0)
+        HostAddresses.shared.resolve(host, policy, on: loop) { [weak self] result in
+            self?.handleResolution(result.map { $0.compactMap { Resolver.address(numeric: $0, port: port) } })
         }
     }
 

@@ -75,9 +75,16 @@ package final class Listener: DescriptorWatcher {
     }
 
     private static func bindAndListen(_ host: String, _ port: UInt16) throws(SystemError) -> Int32 {
-        let addresses = try Resolver.addresses(host: host, port: port, passive: true)
+        do throws(SystemError) { return try bindAndListen(try HostAddresses.shared.addresses(of: host, mayBeOutdated: true), port) } catch {
+            guard error.code == EADDRNOTAVAIL else { throw error }
+            // The machine may have another address by now.
+            return try bindAndListen(try HostAddresses.shared.addresses(of: host, mayBeOutdated: false), port)
+        }
+    }
+
+    private static func bindAndListen(_ numericHosts: [String], _ port: UInt16) throws(SystemError) -> Int32 {
         var failure = SystemError("bind", EADDRNOTAVAIL)
-        for address in addresses {
+        for address in numericHosts.compactMap({ Resolver.address(numeric: $0, port: port) }) {
             let descriptor = socket(address.family, Int32(SOCK_STREAM.rawValue | SOCK_NONBLOCK.rawValue | SOCK_CLOEXEC.rawValue), 0)
             guard descriptor >= 0 else {
                 failure = SystemError("socket")

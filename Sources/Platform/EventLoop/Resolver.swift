@@ -18,15 +18,24 @@ struct SocketAddress: Sendable {
     func withPointer<R>(_ body: (UnsafePointer<sockaddr>, socklen_t) -> R) -> R {
         withUnsafePointer(to: storage) { $0.withMemoryRebound(to: sockaddr.self, capacity: 1) { body($0, size) } }
     }
+
+    var numericHost: String? {
+        var text: [CChar] = [CChar](repeating: 0, count: Int(NI_MAXHOST))
+        guard withPointer({ getnameinfo($0, $1, &text, socklen_t(text.count), nil, 0, NI_NUMERICHOST) }) == 0 else { return nil }
+        return String(decoding: text.prefix { $0 != 0 }.map { UInt8(bitPattern: $0) }, as: UTF8.self)
+    }
 }
 
 enum Resolver {
-    /// Resolves a host name. Blocks during DNS queries, so do not call it on a loop unless `host` is numeric.
-    static func addresses(host: String, port: UInt16, passive: Bool) throws(SystemError) -> [SocketAddress] {
+    /// Returns nil if the host is a name. It never blocks.
+    static func address(numeric host: String, port: UInt16) -> SocketAddress? { try? addresses(host: host, port: port, flags: AI_NUMERICHOST).first }
+
+    /// Resolves a host name. It blocks during DNS queries, so do not call it on a loop.
+    static func addresses(host: String, port: UInt16, flags: Int32 = 0) throws(SystemError) -> [SocketAddress] {
         var hints = addrinfo()
         hints.ai_family = AF_UNSPEC
         hints.ai_socktype = Int32(SOCK_STREAM.rawValue)
-        hints.ai_flags = AI_NUMERICSERV | (passive ? AI_PASSIVE : 0)
+        hints.ai_flags = AI_NUMERICSERV | flags
         var list: UnsafeMutablePointer<addrinfo>?
         let code = getaddrinfo(host, String(port), &hints, &list)
         guard code == 0 else {

@@ -35,6 +35,7 @@ import TextFrontEnd
     var isStopping: Bool = false
 
     private var members: KnownMembers
+    private var addressBook: AddressBook
     private var links: [NodeAddress: MemberLink] = [:]
     private var locator: MasterLocator = MasterLocator()
     /// The last list and the last defaults of each link.
@@ -55,6 +56,7 @@ import TextFrontEnd
         self.settings = settings
         self.log = log
         own = GatewayFacts(instance: instance)
+        addressBook = AddressBook(directory: directory, log: log)
         members = KnownMembers(directory: directory, seeds: (settings.masterAddress.map { [$0] } ?? []) + settings.peers, log: log)
     }
 
@@ -96,6 +98,7 @@ import TextFrontEnd
         if nowMs - lastReportMs >= MasterLocator.reportIntervalMs {
             sendReport()
             logMissingMaster()
+            addressBook.tick(hosts: Set(links.keys.map(\.host)))
             log.flushSuppressedLines()
         }
         loop.after(milliseconds: Self.tickMs) { [self] in tick() }

@@ -42,6 +42,8 @@ package func runNode(
     if descriptors >= 0, descriptors < Int64(settings.limits.connectionsMax + upstreamMax + 64) {
         log.warning("the open-files limit is too low for limits.connectionsMax; raise it", ["limit": "\(descriptors)"])
     }
+    // The node's own name is needed before the data directory is opened.
+    if let directory = settings.dataDirectory { AddressBook.restore(from: directory) }
     LoopActor.queue.async {
         LoopActor.assumeIsolated {
             let reload: @Sendable () -> Result<NodeSettings, ConfigProblems> = { source.load().map(\.settings) }

@@ -110,7 +110,9 @@ final class ForwardingExecutor: StatementExecutor, ForwardedConnectionOwner {
     private func connect() {
         guard let master = environment.node.masterAddress else { return reportConnectionLoss(environment.node.noMasterReason) }
         dialedMasterAddress = master
-        dialer = Dialer(environment.loop, for: self, host: master.host, port: master.port, timeoutMs: Self.connectTimeoutMs) { this, result in
+        // The link to the master keeps its address current.
+        dialer = Dialer(environment.loop, for: self, host: master.host, port: master.port, .lastKnown, timeoutMs: Self.connectTimeoutMs) {
+            this, result in
             this.dialer = nil
             do {
                 let environment = this.environment
