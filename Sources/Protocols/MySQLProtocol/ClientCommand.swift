@@ -36,7 +36,7 @@ package enum ClientCommand: Equatable, Sendable {
         package var user: [UInt8] = []
         package var authResponse: [UInt8] = []
         package var database: [UInt8]?
-        package var collation: UInt8?
+        package var collation: UInt16?
         package var plugin: [UInt8]?
         package var attributes: [UInt8] = []
     }
@@ -105,7 +105,7 @@ extension ClientCommand.ChangeUser {
         let name = [UInt8](try reader.nulTerminated())
         database = name.isEmpty ? nil : name
         guard !reader.unreadBytes.isEmpty else { return }
-        collation = UInt8(truncatingIfNeeded: try reader.integer(UInt16.self))
+        collation = try reader.integer(UInt16.self)
         guard capabilities.contains(.pluginAuth), !reader.unreadBytes.isEmpty else { return }
         plugin = [UInt8](try reader.nulTerminated())
         if capabilities.contains(.connectAttributes), !reader.unreadBytes.isEmpty { attributes = [UInt8](try reader.lengthEncodedString()) }

@@ -9,6 +9,8 @@ package import NodeCore
 package final class Authenticator {
     /// A client must log in within this time. Sending data does not extend it.
     package static let loginTimeoutMs = 10_000
+    /// A name has at most 128 characters.
+    private static let userNameBytesMax: Int = 512
 
     let node: NodeView
     let clientSlots: ClientSlots
@@ -81,6 +83,14 @@ package final class Authenticator {
             let entries = AccountEntries(found.rows.compactMap { $0[0] }, hosts: found.rows.compactMap { $0[1] })
             accountCache.store(entries, of: user, age: age)
             done(entries)
+        }
+    }
+
+    /// Converts a user name to UTF-8, as the database would at a login. Calls `done` with nil if the database does not answer.
+    func transcode(_ user: [UInt8], from charset: String, done: @escaping (String?) -> Void) {
+        let bytes: String = SQLText.hexLiteral(Array(user.prefix(Self.userNameBytesMax)), in: "binary")
+        lookupConnection.query("SELECT CONVERT(CONVERT(\(bytes) USING \(charset)) USING utf8mb4)") { result in
+            done(try? result.get().firstField ?? String(decoding: user, as: UTF8.self))
         }
     }
 

@@ -220,7 +220,28 @@ package final class ClientIdentity {
     // MARK: Challenge-response logins
 
     /// Logs in a client of MariaDB's protocol, which answers the database's challenges through `relay`.
-    package func logIn(user: String, _ options: LoginOptions, _ relay: any LoginRelay, done: @escaping Done) {
+    ///
+    /// - Parameter user: the name in the character set of `options`.
+    package func logIn(user: [UInt8], _ options: LoginOptions, _ relay: any LoginRelay, done: @escaping Done) {
+        guard let charset = options.charset, !charset.hasPrefix("utf8"), user.contains(where: { $0 > 0x7F }) else {
+            return logIn(name: String(decoding: user, as: UTF8.self), options, relay, done)
+        }
+        isLoggedIn = false
+        isLoggingIn = true
+        let deadlineMs: Int = loginDeadlineMs
+        func attempt() {
+            authenticator.transcode(user, from: charset) { [self] name in
+                guard isConnected else { return }
+                if name == nil, mayWaitForDatabase(until: deadlineMs) { return scheduleRetry(attempt) }
+                if let name { return logIn(name: name, options, relay, done) }
+                isLoggingIn = false
+                done(authenticator.loginError(.databaseDown(nil)))
+            }
+        }
+        attempt()
+    }
+
+    private func logIn(name user: String, _ options: LoginOptions, _ relay: any LoginRelay, _ done: @escaping Done) {
         let isSystemRoot = relay.isNodeSystemUser && geteuid() == 0
         let account = DatabaseAccount(user: user, password: "", host: isSystemRoot ? remoteAddress : loginHost(for: user), options: options)
         func usesCache() -> Bool {

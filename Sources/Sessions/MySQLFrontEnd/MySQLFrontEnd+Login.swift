@@ -63,16 +63,19 @@ extension MySQLFrontEnd {
             return refuse(Self.tlsRequiredError, sequence: sequence &+ 1)
         }
         replies.capabilities = response.capabilities.intersection(ServerCapabilities.capabilities)
+        let options: LoginOptions
+        do throws(ReplyError) { options = try loginOptions(response.capabilities, collationID: UInt16(response.collation)) } catch {
+            return refuse(error, sequence: sequence &+ 1)
+        }
         guard service.environment.settings.authentication == .accounts else {
             guard response.authResponse.isEmpty else { return refuse(.unexpectedPassword, sequence: sequence &+ 1) }
             state = .serving
-            return queueSessionSetup(response.capabilities, collation: response.collation, database: response.database, sequence: sequence &+ 1)
+            return queueSessionSetup(response.capabilities, options, database: response.database, sequence: sequence &+ 1)
         }
         let answer = nativeAnswer(response.authResponse, response.plugin)
-        authenticate(response.user, response.attributes, answer, Self.loginOptions(response.capabilities, response.collation), sequence: sequence) {
-            [self] error, sequence in
+        authenticate(response.user, response.attributes, answer, options, sequence: sequence) { [self] error, sequence in
             if let error { return refuse(error, sequence: sequence) }
-            queueSessionSetup(response.capabilities, collation: response.collation, database: response.database, sequence: sequence)
+            queueSessionSetup(response.capabilities, options, database: response.database, sequence: sequence)
         }
     }
 
@@ -91,9 +94,8 @@ extension MySQLFrontEnd {
             done(error, handshake.nextSequence)
             session.received(isInStep: false)
         }
-        let name: String = String(decoding: user, as: UTF8.self)
-        guard service.environment.node.gateway != nil else { return session.logIn(user: name, options, handshake, done: finish) }
-        session.logInAtMaster(user: name, options, saltSeed: saltSeed, handshake) { [self] result in
+        guard service.environment.node.gateway != nil else { return session.logIn(user: user, options, handshake, done: finish) }
+        session.logInAtMaster(user: user, options, saltSeed: saltSeed, handshake) { [self] result in
             do throws(ReplyError) { mastersCertificateProof = try result.get() } catch { return finish(error) }
             finish(nil)
         }
@@ -103,21 +105,22 @@ extension MySQLFrontEnd {
         plugin.map { $0.elementsEqual(Greeting.authPluginName.utf8) } ?? true ? NativePasswordResponse(salts: salts, answer: answer) : nil
     }
 
-    private static func loginOptions(_ capabilities: Capabilities, _ collation: UInt8) -> LoginOptions {
+    private func loginOptions(_ capabilities: Capabilities, collationID: UInt16) throws(ReplyError) -> LoginOptions {
         var options = LoginOptions(
-            countsFoundRows: capabilities.contains(.foundRows), sendsFiles: capabilities.contains(.localFiles), collationNumber: collation)
+            countsFoundRows: capabilities.contains(.foundRows), sendsFiles: capabilities.contains(.localFiles),
+            collation: try service.environment.handshakeCollations.collation(forID: collationID))
         options.ignoresSpace = capabilities.contains(.ignoreSpace)
         return options
     }
 
     /// Queues the requests that apply the client's options and initial database. Their result is the reply to the login.
-    func queueSessionSetup(_ capabilities: Capabilities, collation: UInt8, database: [UInt8]?, sequence: UInt8) {
+    private func queueSessionSetup(_ capabilities: Capabilities, _ options: LoginOptions, database: [UInt8]?, sequence: UInt8) {
         session.allowMultipleStatements(capabilities.contains(.multiStatements))
         replies.sessionTracking = SessionTracking()
         var ready = ReplyEncoding(kind: .okPacket, firstSequence: sequence)
         ready.closesOnError = true
         ready.okPacketInfo = certificateProof()
-        queuedRequests.append((.begin(Self.loginOptions(capabilities, collation), isDriver: true), database == nil ? ready : .noReply))
+        queuedRequests.append((.begin(options, isDriver: true), database == nil ? ready : .noReply))
         if let database { queuedRequests.append((.sql(SQLText.useStatement(database)), ready)) }
     }
 
@@ -136,34 +139,34 @@ extension MySQLFrontEnd {
 
     func changeUser(_ change: ClientCommand.ChangeUser) {
         guard failedUserChangeCount < Self.failedUserChangesMax else { return refuse(1047, "08S01", "Unknown command") }
+        let options: LoginOptions
+        do throws(ReplyError) { options = try loginOptions(replies.capabilities, collationID: change.collation ?? 45) } catch {
+            return enqueue(.malformed(error))
+        }
         closeStatements()
-        let collation = change.collation ?? 45
         guard service.environment.settings.authentication == .accounts else {
             guard change.authResponse.isEmpty else { return enqueue(.fatal(.unexpectedPassword)) }
             enqueue(.command(.reset), .noReply)
-            return queueSessionSetup(replies.capabilities, collation: collation, database: change.database, sequence: 1)
+            return queueSessionSetup(replies.capabilities, options, database: change.database, sequence: 1)
         }
-        pendingUserChanges.append(change)
+        pendingUserChanges.append((change, options))
         enqueue(.logInAgain, .noReply)
     }
 
     /// Performs the next queued COM_CHANGE_USER. All earlier requests have been answered, and later ones wait until the login has finished.
     func beginChangeOfUser() {
         guard !pendingUserChanges.isEmpty else { return session.answer([]) }
-        let change = pendingUserChanges.removeFirst()
+        let (change, options) = pendingUserChanges.removeFirst()
         let capabilities = replies.capabilities
-        let collation = change.collation ?? 45
         channel.resumeReading()
-        authenticate(
-            change.user, change.attributes, nativeAnswer(change.authResponse, change.plugin), Self.loginOptions(capabilities, collation), sequence: 0
-        ) {
+        authenticate(change.user, change.attributes, nativeAnswer(change.authResponse, change.plugin), options, sequence: 0) {
             [self] error, sequence in
             if let error {
                 failedUserChangeCount += 1
                 guard session.identity.isLoggedIn else { return refuse(error, sequence: sequence) }
                 replies.send(MySQLError(error).packet.payload, sequence: sequence)
             } else {
-                queueSessionSetup(capabilities, collation: collation, database: change.database, sequence: sequence)
+                queueSessionSetup(capabilities, options, database: change.database, sequence: sequence)
             }
             session.answer([])
         }

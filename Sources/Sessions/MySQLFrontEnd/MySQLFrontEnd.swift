@@ -34,7 +34,7 @@ final class MySQLFrontEnd: ChannelHandler, FrontEnd {
     var statements = ClientStatements()
     /// The total size of the COM_STMT_SEND_LONG_DATA values that await an execution.
     private var longDataBytes = 0
-    var pendingUserChanges: [ClientCommand.ChangeUser] = []
+    var pendingUserChanges: [(change: ClientCommand.ChangeUser, options: LoginOptions)] = []
     var failedUserChangeCount = 0
     private var replicaVariables = ReplicaVariables()
     private var replicaRegistration: (command: [UInt8], serverID: UInt32)?

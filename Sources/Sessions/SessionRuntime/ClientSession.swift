@@ -154,7 +154,7 @@ package final class ClientSession: IterationEndWork {
     }
 
     /// Logs in a client of MariaDB's protocol. After a failed change of user, the former account may still be logged in.
-    package func logIn(user: String, _ options: LoginOptions, _ relay: any LoginRelay, done: @escaping (ReplyError?) -> Void) {
+    package func logIn(user: [UInt8], _ options: LoginOptions, _ relay: any LoginRelay, done: @escaping (ReplyError?) -> Void) {
         identity.logIn(user: user, options, relay) { [self] error in
             if error == nil, let connection = identity.boundConnection { statementDriver.localExecutor.connection.pinLoginConnection(to: connection) }
             done(error)
@@ -163,7 +163,7 @@ package final class ClientSession: IterationEndWork {
 
     /// On a gateway: has the master check the login. On success, `done` receives the proof of the gateway's certificate, if there is one.
     package func logInAtMaster(
-        user: String, _ options: LoginOptions, saltSeed: [UInt8], _ relay: any LoginRelay, done: @escaping (Result<String?, ReplyError>) -> Void
+        user: [UInt8], _ options: LoginOptions, saltSeed: [UInt8], _ relay: any LoginRelay, done: @escaping (Result<String?, ReplyError>) -> Void
     ) {
         let login: GatewayLogin = GatewayLogin(user: user, options, saltSeed: saltSeed, certificateHash: identity.serverCertificateHash, relay)
         statementDriver.logInAtMaster(login, done: done)
@@ -178,7 +178,7 @@ package final class ClientSession: IterationEndWork {
         logOut()
         let check: GatewayLoginCheck = GatewayLoginCheck(login, slaveReplies)
         gatewayHandshake = check.handshake
-        logIn(user: login.user, login.options, check.handshake) { [self] error in
+        logIn(user: login.user, environment.defaults.collations.adopting(login.options), check.handshake) { [self] error in
             gatewayHandshake = nil
             if let error { answer(error) } else { answer(check.acceptance(of: identity)) }
         }
@@ -319,6 +319,7 @@ package final class ClientSession: IterationEndWork {
             if case .admin(.verify) = command { isVerifying = true }
             SessionCommands(scope: scope, statementDriver: statementDriver, session: self).perform(command)
         case .begin(let options, let isDriver):
+            let options: LoginOptions = scope.state.isForwarded ? environment.defaults.collations.adopting(options) : options
             scope.state.sessionBegan(options, isDriver: isDriver, environment.conditions)
             scope.state.transportNegotiated(usesTLS: identity.negotiatedTLS != nil)
             answer([])

@@ -16,6 +16,8 @@ final class LocalExecutor: StatementExecutor {
     private static let factsSeeingSequenceValues: SessionFacts = [.readsLastSequenceValue, .advancesSequence]
     /// ER_BAD_DB_ERROR
     private static let unknownDatabaseErrorNumber: UInt32 = 1049
+    /// ER_MUST_CHANGE_PASSWORD
+    private static let expiredPasswordErrorNumber: UInt32 = 1820
 
     let connection: SessionConnection
     let sharedReads: SharedReads
@@ -93,9 +95,9 @@ final class LocalExecutor: StatementExecutor {
             lastRepeatableRead =
                 connection.pinnedConnection == nil && !scope.state.isDriverClient && statement.classification.isPlainRead ? statement.statement : nil
         }
+        if answerInitialUse(statement) { return }
         if let pinned = connection.pinnedConnection { return prepareConnectionAndRun(connection.beginLease(on: pinned), for: statement) }
         if scope.localState.isBoundToLogin { return statement.refuse(.loginConnectionLost) }
-        if answerInitialUseIfKnown(statement) { return }
         if readsDiagnostics {
             connection.hasReadDiagnostics = true
             if let last = sharedReads.lastSharedStatement { return rerunForDiagnostics(last, before: statement) }
@@ -113,12 +115,18 @@ final class LocalExecutor: StatementExecutor {
     /// Gives up the counts of a last read that ran on a lane, which only running it again could restore.
     func giveUpSharedRead() { if sharedReads.lastSharedStatement.take() != nil { scope.localState.diagnosticsLost() } }
 
-    /// Answers a driver's first USE without the server, if the same account recently used that database. Returns whether it answered.
-    private func answerInitialUseIfKnown(_ statement: LocalStatement) -> Bool {
-        guard scope.state.isDriverClient, !scope.localState.hasRunStatement, statement.statement.onlyChangesDatabase,
-            scope.localState.settingsToReplay == nil,
-            let name = statement.classification.database, environment.pool.wasRecentlyUsed(in: name, connection.loginAccount)
+    /// Answers a driver's first USE without the server, if the same account recently used that database, or if its password has expired.
+    /// The server accepts a database in such an account's handshake, but no USE before the password is changed. Returns whether it answered.
+    private func answerInitialUse(_ statement: LocalStatement) -> Bool {
+        guard !scope.localState.hasRunStatement, scope.state.isDriverClient, statement.statement.onlyChangesDatabase,
+            scope.localState.settingsToReplay == nil, let name = statement.classification.database
         else { return false }
+        if let pinned = connection.pinnedConnection {
+            guard pinned.login.isPasswordExpired else { return false }
+            connection.hasDeferredDatabase = true
+        } else if scope.localState.isBoundToLogin || !environment.pool.wasRecentlyUsed(in: name, connection.loginAccount) {
+            return false
+        }
         scope.localState.databaseChanged(to: name)
         statement.replies.ended(ResultEnd())
         statement.onOutcome(.succeeded())
@@ -178,7 +186,14 @@ final class LocalExecutor: StatementExecutor {
         guard let database = scope.localState.database, lease.connection.session.database != database, !statement.statement.onlyChangesDatabase else {
             return runner.run(statement, lease)
         }
-        lease.query(SQLText.useStatement(database)) { [self] in if checkSetupResult($0, statement) { runner.run(statement, lease) } }
+        lease.query(SQLText.useStatement(database)) { [self] result in
+            // The connection has no database, so the statement that changes the password cannot use a wrong one.
+            if connection.hasDeferredDatabase, case .failure(let error) = result, error.number == Self.expiredPasswordErrorNumber {
+                return runner.run(statement, lease)
+            }
+            connection.hasDeferredDatabase = false
+            if checkSetupResult(result, statement) { runner.run(statement, lease) }
+        }
     }
 
     /// Returns whether a query that sets up the connection succeeded. If it failed, refuses the statement.

@@ -18,6 +18,8 @@ final class SessionConnection {
     private(set) var diagnosticsConnection: MariaDBConnection? {
         didSet { environment.sharedState.adjustCount(retainedConnections: (diagnosticsConnection == nil ? 0 : 1) - (oldValue == nil ? 0 : 1)) }
     }
+    /// Whether the session has a database that its connection has not entered yet, because the account's password has expired.
+    var hasDeferredDatabase: Bool = false
     private let scope: SessionScope
     private var poolTicket: PoolTicket?
     /// The lexical mode and overrides of a suspended session, kept until its settings are replayed.
@@ -104,7 +106,8 @@ final class SessionConnection {
         guard let connection = endLease() else { return }
         revertForbiddenSettings(connection)
         scope.localState.statementEnded()
-        scope.localState.databaseChanged(to: connection.session.database)
+        if connection.session.database != nil { hasDeferredDatabase = false }
+        if !hasDeferredDatabase { scope.localState.databaseChanged(to: connection.session.database) }
         connection.residue.lastSessionID = scope.identity.clientNumber
         pinOrRelease(connection, retainingDiagnostics: retainingDiagnostics)
     }
@@ -301,6 +304,7 @@ final class SessionConnection {
         lastPooledConnectionID = nil
         suspendedSettingEffects = nil
         hasReadDiagnostics = false
+        if !keepsLogin { hasDeferredDatabase = false }
     }
 
     /// Called when the client has disconnected. As on a direct connection, a read is killed and a write runs to its end.

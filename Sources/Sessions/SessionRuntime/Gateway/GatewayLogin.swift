@@ -16,7 +16,7 @@ final class GatewayLogin {
     /// Nil once the client's handshake is over.
     private var client: (any LoginRelay)?
 
-    init(user: String, _ options: LoginOptions, saltSeed: [UInt8], certificateHash: [UInt8]?, _ client: any LoginRelay) {
+    init(user: [UInt8], _ options: LoginOptions, saltSeed: [UInt8], certificateHash: [UInt8]?, _ client: any LoginRelay) {
         request = RelayedLogin(user: user, saltSeed: saltSeed, answer: client.nativePasswordResponse?.answer, options: options)
         if client.connectionAttributes.count <= Self.attributeBytesMax { request.attributes = client.connectionAttributes }
         request.certificateHash = certificateHash ?? []

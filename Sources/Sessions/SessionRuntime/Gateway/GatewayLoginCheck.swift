@@ -20,7 +20,7 @@ struct GatewayLoginCheck {
 
     /// The gateway gets no password hash. It gets the answer to its own salt instead, with which it can log in at the next master.
     func acceptance(of identity: ClientIdentity) -> [ReplyField] {
-        var fields: [ReplyField] = [.text("user", identity.account?.user ?? login.user)]
+        var fields: [ReplyField] = [.text("user", identity.account?.user ?? String(decoding: login.user, as: UTF8.self))]
         if identity.boundConnection == nil {
             fields.append(.text("answer", Digests.base64(NativePassword.challengeResponse(identity.account?.passwordHash ?? [], salt: salt))))
         }

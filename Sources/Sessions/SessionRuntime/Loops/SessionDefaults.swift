@@ -13,6 +13,7 @@ struct SessionDefaults: Equatable {
     let autocommit: Bool
     /// The ID of the server's collation, which the handshake sends to drivers.
     let collationID: UInt8
+    let collations: HandshakeCollations
     let maxAllowedPacketBytes: Int
     private let completionType: String
 
@@ -34,7 +35,8 @@ struct SessionDefaults: Equatable {
         collationID = variables.removeValue(forKey: "collation").flatMap { UInt8($0) } ?? 45
         maxAllowedPacketBytes = variables.removeValue(forKey: "max_allowed_packet").flatMap { Int($0) } ?? 0
         completionType = variables.removeValue(forKey: "completion_type") ?? "NO_CHAIN"
-        variableDefaults = ServerVariableDefaults(variables)
+        variableDefaults = ServerVariableDefaults(variables.filter { !$0.key.hasPrefix(HandshakeCollations.prefix) })
+        collations = HandshakeCollations(variables)
     }
 
     /// The gate refuses such a default, but it may come from an earlier release or an external server.
@@ -57,7 +59,8 @@ struct SessionDefaults: Equatable {
             SELECT LOWER(VARIABLE_NAME) AS name, IF(VARIABLE_SCOPE = 'SESSION ONLY', SESSION_VALUE, GLOBAL_VALUE) AS value \
             FROM information_schema.SYSTEM_VARIABLES WHERE VARIABLE_NAME IN (\(names.map { "'\($0)'" }.joined(separator: ","))) \
             UNION ALL (SELECT 'collation', ID FROM information_schema.COLLATIONS WHERE CHARACTER_SET_NAME = @@GLOBAL.character_set_server \
-            AND ID < 256 ORDER BY COLLATION_NAME <> @@GLOBAL.collation_server, ID LIMIT 1)
+            AND ID < 256 ORDER BY COLLATION_NAME <> @@GLOBAL.collation_server, ID LIMIT 1) \
+            UNION ALL \(HandshakeCollations.rowsSQL)
             """
     }()
 

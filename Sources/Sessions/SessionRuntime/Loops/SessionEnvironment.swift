@@ -225,6 +225,7 @@ package final class SessionEnvironment {
     }
 
     package var handshakeDefaults: (collation: UInt8, status: ServerStatus) { (defaults.collationID, defaults.statusFlags) }
+    package var handshakeCollations: HandshakeCollations { defaults.collations }
 
     // MARK: Limits
 

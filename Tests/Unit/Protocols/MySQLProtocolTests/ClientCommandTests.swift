@@ -21,7 +21,7 @@ import Testing
         var change = ClientCommand.ChangeUser()
         (change.user, change.authResponse, change.database, change.collation) = (Array("u".utf8), [1, 2], Array("d".utf8), 45)
         change.plugin = Array("p".utf8)
-        #expect(read([0x11] + "u\0".utf8 + [2, 1, 2] + "d\0".utf8 + [45, 0] + "p\0".utf8) == .changeUser(change))
+        #expect(read(Array("\u{11}u\0\u{2}\u{1}\u{2}d\0\u{2d}\0p\0".utf8)) == .changeUser(change))
     }
 
     @Test func `a handshake's answer is read as it was written`() throws {

@@ -35,7 +35,8 @@ import Testing
         #expect(found.map(\.sequence) == Array(1...UInt8(values.count + 4)) && sequence == UInt8(values.count + 5))
         #expect(found[0].payload == [UInt8(values.count)])
         let lengths: [[UInt8]] = [[0xfb], [0], [1], [250], [0xfc, 251, 0], [0xfc, 0xff, 0xff], [0xfd, 0, 0, 1]]
-        #expect(found[found.count - 2].payload == zip(lengths, values).flatMap { $0 + ($1 ?? []) })
+        let row: [UInt8] = zip(lengths, values).flatMap { length, value -> [UInt8] in length + (value ?? []) }
+        #expect(found[found.count - 2].payload == row)
         #expect(found.last?.payload == EOFPacket.payload)
     }
 }
