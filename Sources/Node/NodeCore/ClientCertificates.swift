@@ -3,6 +3,7 @@ import DataDirectory
 import EventLoop
 import Glibc
 package import NodeConfig
+import NodeLogging
 import SystemIO
 package import TLS
 
@@ -23,7 +24,7 @@ package enum ClientCertificates {
     /// - Parameters:
     ///   - folder: the data directory, which stores the generated certificate.
     ///   - address: the node's advertised address.
-    package static func load(_ settings: TLSSettings, in folder: String, address: String) throws(Problem) -> ClientTLS? {
+    private static func load(_ settings: TLSSettings, in folder: String, address: String) throws(Problem) -> ClientTLS? {
         guard settings.clientEncryption != .off else { return nil }
         let identity: TLSIdentity
         if let certificate = settings.certificatePath, let key = settings.keyPath {
@@ -42,21 +43,48 @@ package enum ClientCertificates {
         return clients
     }
 
-    /// Loads the configuration, and makes `encryption` use it.
-    static func install(_ settings: TLSSettings, in folder: String, address: String, into encryption: Encryption) throws(Problem) -> ClientTLS? {
-        let clients: ClientTLS? = try load(settings, in: folder, address: address)
-        do throws(TransportError) { try encryption.setClientTLS(clients) } catch {
-            throw Problem(description: "TLS for clients can't be set up: \(error); see the settings below \"tls\"")
-        }
-        return clients
+    /// Loads the configuration, and makes `encryption` use it. If this throws, the previous configuration stays in use.
+    ///
+    /// - Parameter isStart: a process that starts has no other certificate, so it also accepts one that is not valid now.
+    package static func install(_ settings: TLSSettings, in folder: String, address: String, into encryption: Encryption, isStart: Bool)
+        throws(Problem)
+    {
+        let clients: ClientTLS? = try check(settings, in: folder, address: address, replacing: isStart ? nil : encryption)
+        try use(clients, in: encryption)
     }
 
     /// Returns the reason why a node could not use the settings, or nil if it could.
-    package static func problem(with settings: TLSSettings, in folder: String, address: String) -> String? {
-        do throws(Problem) { _ = try install(settings, in: folder, address: address, into: Encryption(nil, isRequired: true)) } catch {
-            return error.description
-        }
+    ///
+    /// - Parameter running: the configuration in use, or nil at the start.
+    package static func problem(with settings: TLSSettings, in folder: String, address: String, replacing running: Encryption?) -> String? {
+        do throws(Problem) { _ = try check(settings, in: folder, address: address, replacing: running) } catch { return error.description }
         return nil
+    }
+
+    private static func check(_ settings: TLSSettings, in folder: String, address: String, replacing running: Encryption?) throws(Problem)
+        -> ClientTLS?
+    {
+        let clients: ClientTLS? = try load(settings, in: folder, address: address)
+        let trial: Encryption = Encryption(nil, isRequired: true)
+        try use(clients, in: trial)
+        // The certificate in use may have expired, which must not keep other settings from being reloaded.
+        guard let running, running.clientIdentity?.certificates != clients?.identity.certificates, let reason = invalidity(of: trial) else {
+            return clients
+        }
+        throw Problem(description: "tls.certificate: a certificate in \(settings.certificatePath ?? generatedCertificatePath(in: folder)) \(reason)")
+    }
+
+    private static func use(_ clients: ClientTLS?, in encryption: Encryption) throws(Problem) {
+        do throws(TransportError) { try encryption.setClientTLS(clients) } catch {
+            throw Problem(description: "TLS for clients can't be set up: \(error); see the settings below \"tls\"")
+        }
+    }
+
+    /// Returns a predicate such as `has expired` if a client that verifies the certificates would refuse them now.
+    package static func invalidity(of encryption: Encryption) -> String? {
+        guard let (start, end) = encryption.certificateValidity else { return nil }
+        func text(_ seconds: Int) -> String { WallClock.iso8601Timestamp(UInt64(clamping: seconds) * 1000).prefix(16) + "Z" }
+        return end < time(nil) ? "has expired (\(text(end)))" : start > time(nil) ? "is not valid yet (\(text(start)))" : nil
     }
 
     /// Without this file, the next load generates another key and certificate.

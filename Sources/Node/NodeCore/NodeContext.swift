@@ -144,11 +144,13 @@ package import Telemetry
 
     /// Loads the certificate for new client connections. If the new certificate is unusable, the previous one stays in use.
     package func loadCertificates(_ settings: TLSSettings) throws(ClientCertificates.Problem) {
-        let clients = try ClientCertificates.install(settings, in: directory.path, address: advertisedAddress, into: encryption)
-        if let former = certificateChainPEM, former != clients?.identity.certificates ?? [] {
+        try ClientCertificates.install(
+            settings, in: directory.path, address: advertisedAddress, into: encryption, isStart: certificateChainPEM == nil)
+        let chain: [UInt8] = encryption.clientIdentity?.certificates ?? []
+        if let former = certificateChainPEM, former != chain {
             log.logAndAudit("the certificate was changed", ["days_left": certificateDaysLeft.map { "\($0)" } ?? "-"])
         }
-        certificateChainPEM = clients?.identity.certificates ?? []
+        certificateChainPEM = chain
         warnIfCertificateExpires()
     }
 
@@ -161,12 +163,12 @@ package import Telemetry
 
     /// The time until the certificate presented to clients expires. Nil if there is none.
     package var certificateSecondsLeft: Int? { encryption.secondsUntilExpiry }
-    package var certificateDaysLeft: Int? { certificateSecondsLeft.map { $0 / 86400 } }
+    package var certificateDaysLeft: Int? { certificateSecondsLeft.map { $0 < 0 ? min(-1, $0 / 86400) : $0 / 86400 } }
 
-    /// A message for `health`, if the certificate has expired or expires soon.
+    /// A message for `health`, if the certificate is not valid or expires soon.
     package var certificateProblem: String? {
+        if let reason = ClientCertificates.invalidity(of: encryption) { return "The node's TLS certificate \(reason): renew it, then send SIGHUP." }
         guard let seconds = encryption.secondsUntilExpiry, seconds < ClientCertificates.expiryWarningSeconds else { return nil }
-        guard seconds > 0 else { return "The node's TLS certificate has expired: renew it, then send SIGHUP." }
         return "The node's TLS certificate expires in \(seconds / 86400) days: renew it, then send SIGHUP."
     }
 }

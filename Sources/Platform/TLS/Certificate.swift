@@ -50,9 +50,13 @@ final class Certificate {
     }
 
     /// Negative if the certificate has expired.
-    var secondsUntilExpiry: Int {
+    var secondsUntilExpiry: Int { Self.seconds(until: X509_get0_notAfter(pointer)) }
+    /// Positive if the certificate is not valid yet.
+    var secondsUntilValidity: Int { Self.seconds(until: X509_get0_notBefore(pointer)) }
+
+    private static func seconds(until time: UnsafePointer<ASN1_TIME>?) -> Int {
         var days: Int32 = 0, seconds: Int32 = 0
-        guard ASN1_TIME_diff(&days, &seconds, nil, X509_get0_notAfter(pointer)) == 1 else { return -1 }
+        guard ASN1_TIME_diff(&days, &seconds, nil, time) == 1 else { return -1 }
         return Int(days) * 86400 + Int(seconds)
     }
 }

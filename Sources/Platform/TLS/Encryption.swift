@@ -31,8 +31,8 @@ package final class Encryption: Sendable {
         /// The context for incoming connections, or nil if TLS is not offered.
         var incomingContext: TLSContext?
         var clientTLS: ClientTLS?
-        /// The expiry time of the certificate presented to clients, in seconds since 1970.
-        var certificateExpiryTime: Int?
+        /// The period in which the certificates presented to clients are valid, in seconds since 1970.
+        var certificateValidity: (start: Int, end: Int)?
     }
 
     /// A fallback to plaintext ends after this time. A fallback to a former secret has no time limit. If it fails after this time, the node
@@ -152,11 +152,11 @@ package final class Encryption: Sendable {
     /// Applies the settings to new client connections. Nil disables TLS for clients. If this throws, the previous settings remain.
     package func setClientTLS(_ clients: ClientTLS?) throws(TransportError) {
         let context = try Self.makeIncomingContext(clients, state.withLock(\.secrets))
-        let expiry = clients.map { time(nil) + $0.identity.secondsUntilExpiry }
+        let validity: (start: Int, end: Int)? = clients?.identity.validity
         state.withLock {
             $0.incomingContext = context
             $0.clientTLS = clients
-            $0.certificateExpiryTime = expiry
+            $0.certificateValidity = validity.map { (time(nil) + $0.start, time(nil) + $0.end) }
         }
     }
 
@@ -176,6 +176,12 @@ package final class Encryption: Sendable {
         return !(state.withLock(\.incomingContext).map(transport.isTrusted) ?? false)
     }
 
-    /// The time until the certificate presented to clients expires, or nil if there is none.
-    package var secondsUntilExpiry: Int? { state.withLock(\.certificateExpiryTime).map { $0 - time(nil) } }
+    /// The key and the certificates presented to clients, or nil if there are none.
+    package var clientIdentity: TLSIdentity? { state.withLock { $0.clientTLS?.identity } }
+
+    /// The period in which all certificates presented to clients are valid, in seconds since 1970. It is nil if there are none.
+    package var certificateValidity: (start: Int, end: Int)? { state.withLock(\.certificateValidity) }
+
+    /// The time until the first of the certificates presented to clients expires, or nil if there are none.
+    package var secondsUntilExpiry: Int? { certificateValidity.map { $0.end - time(nil) } }
 }

@@ -35,8 +35,11 @@ package struct TLSIdentity: Sendable, Equatable {
         return found
     }
 
-    /// Refers to the leaf certificate, and is negative if it has expired.
-    package var secondsUntilExpiry: Int { (try? Certificate.parseAll(in: certificates).first?.secondsUntilExpiry) ?? -1 }
+    /// The period in which every certificate of the chain is valid, in seconds from now.
+    var validity: (start: Int, end: Int) {
+        let chain: [Certificate] = (try? Certificate.parseAll(in: certificates)) ?? []
+        return (chain.map(\.secondsUntilValidity).max() ?? 0, chain.map(\.secondsUntilExpiry).min() ?? -1)
+    }
 
     // MARK: Generating certificates
 
@@ -54,6 +57,10 @@ package struct TLSIdentity: Sendable, Equatable {
         let subject = X509_NAME_new()
         defer { X509_NAME_free(subject) }
         X509_NAME_add_entry_by_txt(subject, "CN", MBSTRING_UTF8, Array(name.utf8.prefix(64)), -1, -1, 0)
+        // OpenSSL finds a trusted certificate by its subject, and tries only the first of several with the same one.
+        if case .server = kind {
+            X509_NAME_add_entry_by_txt(subject, "OU", MBSTRING_UTF8, String(UInt64.random(in: 0 ... .max), radix: 16), -1, -1, 0)
+        }
         return try generate(subject, kind, by: nil)
     }
 

@@ -66,7 +66,8 @@ import Telemetry
                 return
                     "the cluster secret is missing\(new.cluster.secretFile.map { ": there is no file \($0)" } ?? "; name it as cluster.secretFile")"
             }
-            return ClientCertificates.problem(with: new.tls, in: context.directory.path, address: context.advertisedAddress)
+            return ClientCertificates.problem(
+                with: new.tls, in: context.directory.path, address: context.advertisedAddress, replacing: context.encryption)
         }
     }
 

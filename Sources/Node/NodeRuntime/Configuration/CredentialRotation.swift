@@ -31,6 +31,9 @@ import SystemIO
         try keeper.reload(by: "an operator's command")
         let tls: TLSSettings = context.settings.tls
         guard tls.clientEncryption != .off else { return [["certificate", "none"]] }
+        if let reason = ClientCertificates.invalidity(of: context.encryption) {
+            throw ReplyError(.badRequest, "a certificate in \(tls.certificatePath ?? generated) \(reason)")
+        }
         return [
             ["certificate", tls.certificatePath == nil ? "generated" : "reloaded"], ["file", tls.certificatePath ?? generated],
             ["days_left", context.certificateDaysLeft.map(String.init)],

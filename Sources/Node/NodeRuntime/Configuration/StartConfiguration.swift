@@ -23,7 +23,7 @@ import SystemIO
             // The file may be a pipe, which can be read only once.
             guard !configuration.values.isEmpty || FileIO.exists(RotatedSecret.path(in: directory.path)) else { return .init(own) }
             return try resolver.resolve(configuration, node: directory.state.id?.description) {
-                ClientCertificates.problem(with: $0.tls, in: directory.path, address: address)
+                ClientCertificates.problem(with: $0.tls, in: directory.path, address: address, replacing: nil)
             }
         }
         self.resolver = resolver

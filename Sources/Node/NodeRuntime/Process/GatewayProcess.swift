@@ -63,7 +63,7 @@ import TextFrontEnd
 
     private func run() throws {
         let settings: NodeSettings = gateway.settings
-        try loadCredentials(settings)
+        try loadCredentials(settings, isStart: true)
         if let folder = settings.mysql.socketPath.map(TextFile.parentDirectory), mkdir(folder, 0o755) == 0 { chmod(folder, 0o755) }
         http.serveHTTP = { [meters = gateway.clients.meters.map(\.meter)] (service, bound) throws(SystemError) in
             try GatewayRoutes(service, meters: meters).listen(bound)
@@ -95,14 +95,14 @@ import TextFrontEnd
     }
 
     /// If this throws, the previous keys and certificate stay in use.
-    private func loadCredentials(_ settings: NodeSettings) throws(StartProblem) {
+    private func loadCredentials(_ settings: NodeSettings, isStart: Bool) throws(StartProblem) {
         let texts: [Substring] = String(decoding: settings.gateway.key?.bytes ?? [], as: UTF8.self).split(whereSeparator: \.isWhitespace)
         let keys: [GatewayKey] = texts.compactMap { GatewayKey(text: $0) }
         guard keys.count == texts.count, !keys.isEmpty || gateway.keys.isEmpty else {
             throw StartProblem(
                 explanation: "gateway.key is missing, or is not a gateway's key; ddbnode join --gateway fetches one", code: ExitCode.usage)
         }
-        do { try gateway.encryption.setClientTLS(try ClientCertificates.load(settings.tls, in: directory, address: "")) } catch {
+        do { try ClientCertificates.install(settings.tls, in: directory, address: "", into: gateway.encryption, isStart: isStart) } catch {
             throw StartProblem(explanation: "\(error)", code: ExitCode.usage)
         }
         if gateway.keys.isEmpty || settings.gateway != gateway.settings.gateway { gateway.keys = keys }
@@ -117,7 +117,7 @@ import TextFrontEnd
         guard let readSettings else { return log.notice("nothing to reload: the gateway was started without --config") }
         do {
             let new: NodeSettings = try readSettings().get()
-            try loadCredentials(new)
+            try loadCredentials(new, isStart: false)
             let difference: (changed: [String], fixed: [String]) = NodeSettings.changedKeys(from: gateway.settings, to: new)
             gateway.settings.reload(from: new)
             gateway.clients.reloadSettings()
