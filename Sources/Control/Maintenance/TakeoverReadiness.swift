@@ -29,6 +29,12 @@ struct TakeoverReadiness {
                     "configuration", "Node \(node) would not start again: \($0).",
                     "Correct its configuration, which ddbnode check-config validates, and reload it.")
             },
+            facts[.obstacle, "pam"].map {
+                finding(
+                    "pam",
+                    "Node \(node) refuses every PAM login, because its sandbox keeps the helper of \($0) from becoming root.",
+                    "Load auth_pam_v1 instead, as the manual's Security page describes.")
+            },
             facts[.obstacle, "rotation"].map { _ in
                 finding(
                     "rotation", "Node \(node) accepts more than one secret, because a rotation has not finished.",

@@ -52,7 +52,7 @@ package struct DatabaseSurvey: Sendable {
         (SELECT DISTINCT TABLE_SCHEMA, TABLE_NAME, COLUMN_NAME FROM information_schema.COLUMNS WHERE \(userSchemas) AND EXTRA LIKE 'VIRTUAL%')) \
         GROUP BY db, name
         """,
-        "SELECT PLUGIN_NAME FROM information_schema.PLUGINS WHERE PLUGIN_STATUS = 'ACTIVE' AND PLUGIN_LIBRARY IS NOT NULL",
+        "SELECT PLUGIN_NAME, PLUGIN_LIBRARY FROM information_schema.PLUGINS WHERE PLUGIN_STATUS = 'ACTIVE' AND PLUGIN_LIBRARY IS NOT NULL",
     ]
     private static let timeoutMs: Int = 60_000
 
@@ -65,6 +65,8 @@ package struct DatabaseSurvey: Sendable {
     package let innoDBBytes: Int
     /// The active plugins that were loaded from a library.
     package let plugins: [String]
+    /// Whether the PAM plugin is the one that starts a setuid program for each login.
+    package let usesPAMHelper: Bool
 
     private init(_ results: [[[String?]]]) {
         func name(_ row: [String?]) -> String { Quoting.identifier(row[0] ?? "") + "." + Quoting.identifier(row[1] ?? "") }
@@ -73,6 +75,7 @@ package struct DatabaseSurvey: Sendable {
         let keyed = Set(results[2].map(name))
         variables = results[0].map { ($0[0] ?? "", $0[1] ?? "") }
         plugins = results[6].compactMap { $0[0] }
+        usesPAMHelper = results[6].contains { $0[1] == "auth_pam.so" }
         keylessTables = tables.filter { !keyed.contains(name($0)) }.map(table)
         nonTransactionalTables = tables.filter { $0[3] != "YES" }.map(table)
         let unlogged =

@@ -116,6 +116,7 @@ import SystemIO
                 for table in survey.divergingTables.prefix(Inspection.tablesListedMax) { facts[.diverging, table.name] = table.problem }
                 facts[.divergingTableCount] = survey.divergingTables.count
                 for name in survey.plugins { facts[.feature, name] = "plugin" }
+                if survey.usesPAMHelper, context.database.isPrivate, Sandbox.forbidsNewPrivileges { facts[.obstacle, "pam"] = "auth_pam" }
                 facts[.tableBytes] = survey.innoDBBytes
             }
             finish(facts, done)

@@ -43,6 +43,7 @@ import SessionRuntime
     private var blockedSinceMs = EventLoop.nowMs()
     /// Set if the account of an external database may not create the node's own tables.
     private var ownTablesProblem: String?
+    private let sandboxProblem: String?
     private var retryTimer: TimerID?
     private var preparationCount: Int = 0
 
@@ -51,6 +52,7 @@ import SessionRuntime
         self.onHalted = onHalted
         self.onStopped = onStopped
         context = node.context
+        sandboxProblem = context.database.isPrivate && !context.isWitness ? Sandbox.ownershipProblem(in: context.directory.path) : nil
         tableCheck = TableCheck(node.context.loop, log: node.context.log)
     }
 
@@ -60,7 +62,7 @@ import SessionRuntime
     var isServing: Bool { blockingError == nil }
     var notReady: ReplyError? { blockingError.map { node.roles.current.activeRole?.notReady ?? $0 } }
     var healthProblems: [String?] {
-        [ownTablesProblem, tableCheck.healthProblem, clusterSettings.healthProblem, node.clientAccess.defaultsProblem]
+        [ownTablesProblem, sandboxProblem, tableCheck.healthProblem, clusterSettings.healthProblem, node.clientAccess.defaultsProblem]
             + (node.roles.isMaster ? [crashProblem, database.sequenceProblem] : [])
     }
 
