@@ -29,7 +29,7 @@ struct EnableBackupCommand: ParsableCommand {
     struct Credentials: ParsableArguments {
         @Option(help: ArgumentHelp("The ID of the store's access key.", valueName: "id")) var accessKeyId: String?
         @Option(help: ArgumentHelp("A file with the store's secret key.", valueName: "file")) var secretKeyFile: String?
-        @Option(help: ArgumentHelp("AES256, aws:kms or aws:kms:dsse.", valueName: "kind")) var serverSideEncryption: String?
+        @Option(help: ArgumentHelp("AES256, aws:kms, aws:kms:dsse or none.", valueName: "kind")) var serverSideEncryption: String?
         @Option(help: ArgumentHelp("The KMS key for that encryption.", valueName: "id")) var kmsKeyId: String?
     }
 
@@ -37,6 +37,9 @@ struct EnableBackupCommand: ParsableCommand {
         guard BackupSettings.isRepository(repository) else { throw ValidationError("--repository must be an absolute path, or s3://bucket/prefix.") }
         guard (credentials.accessKeyId == nil) == (credentials.secretKeyFile == nil) else {
             throw ValidationError("--access-key-id and --secret-key-file go together.")
+        }
+        guard credentials.kmsKeyId == nil || credentials.serverSideEncryption?.hasPrefix("aws:kms") != false else {
+            throw ValidationError("--kms-key-id goes only with the encryption aws:kms or aws:kms:dsse.")
         }
     }
 
@@ -57,6 +60,7 @@ struct EnableBackupCommand: ParsableCommand {
         try cluster.run(at: node) { client, terminal in
             var enabler: BackupEnabler = BackupEnabler(client, terminal, settings)
             enabler.secretKey = keys?.secret
+            enabler.addressing = store.addressing
             enabler.schedules = ["backup.schedule": schedule, "backup.keep": keep]
             try enabler.run()
             return 0

@@ -1,7 +1,7 @@
 """usage: stores.py [outage | idle | day]
 
 Checks a node against a store on loopback. Without an argument: a private CA, virtual hosts, encryption headers, expiring credentials, a
-bucket that refuses deletions, and a restore that continues after a failure.
+bucket that refuses deletions, a profile's region, a change of encryption, and a restore that continues after a failure.
 """
 
 import contextlib
@@ -130,6 +130,33 @@ def expiring_credentials(home: Path) -> None:
                 require("cannot be used" not in nodes.master().log.read_text(), f"the credentials from the {source} were not renewed in time")
 
 
+def changed_access(home: Path) -> None:
+    """The bucket is in the profile's region, and takes a KMS key only with that kind of encryption."""
+    encryptions: list[str | None] = []
+
+    def rule(request: Request) -> Reply | None:
+        if "/eu-west-1/s3/" not in request.headers["Authorization"]:
+            return 400, b"<Error><Code>AuthorizationHeaderMalformed</Code><Region>eu-west-1</Region></Error>"
+        encryption, key = (request.headers[f"x-amz-server-side-encryption{suffix}"] for suffix in ("", "-aws-kms-key-id"))
+        encryptions.extend([encryption] * (request.method == "PUT"))
+        return error(400, "InvalidArgument") if key and encryption != "aws:kms" else None
+
+    (home / "profile").write_text("[default]\nregion = eu-west-1\n")
+    with Store() as store, cluster({}) as nodes:
+        store.rule = rule
+        node = nodes.add(BINARY)
+        os.environ.update(KEYS, AWS_ENDPOINT_URL=store.endpoint)
+        enable = ["backup", "enable", node.address, "--repository", f"s3://{BUCKET}/p", "--key-file", home / "key"]
+        refusal = tool(nodes, *enable).stderr
+        require("eu-west-1" in refusal, refusal)
+        os.environ["AWS_CONFIG_FILE"] = str(home / "profile")
+        for option, value, expected in (("--kms-key-id", "alias/backup", "aws:kms"), ("--server-side-encryption", "AES256", "AES256"),
+                                        ("--server-side-encryption", "none", None)):
+            succeed(nodes, *enable, option, value)
+            succeed(nodes, "backup", "create", node.address)
+            require(encryptions[-1] == expected, f"after {option} {value}, an object has the encryption {encryptions[-1]}")
+
+
 def continued_restore(home: Path) -> None:
     with Store() as store, archiving(store, KEYS) as nodes:
         node, fetched = nodes.master(), list[str]()
@@ -246,7 +273,7 @@ def day(home: Path) -> None:
 
 
 PARTS: dict[str, list[Callable[[Path], None]]] = {
-    "": [private_store, expiring_credentials, continued_restore], "outage": [outage], "idle": [idle], "day": [day]}
+    "": [private_store, changed_access, expiring_credentials, continued_restore], "outage": [outage], "idle": [idle], "day": [day]}
 with exit_on_failure("stores"), tempfile.TemporaryDirectory(prefix="ddbstores-") as scratch:
     for check in PARTS["".join(sys.argv[1:])]:
         check(Path(scratch))

@@ -14,6 +14,8 @@ package struct BackupEnabler {
     private let wanted: BackupSettings
     /// The store's secret key, if no file has it.
     package var secretKey: String?
+    /// Nil unless the operator has chosen one.
+    package var addressing: BackupSettings.Addressing?
     /// Further keys to set with the repository.
     package var schedules: [String: String?] = [:]
 
@@ -36,11 +38,18 @@ package struct BackupEnabler {
         }
         let isInUse: Bool = writer.reports[master]?[ClusterKeys.repository]?.value == location
         let (key, isNew): ([UInt8]?, Bool) = try chooseKey(of: master, isInUse: isInUse)
-        // The cluster's endpoint and credentials stay with their repository. Nothing remains of another one.
-        let isShared: Bool = writer.reports[master]?[ClusterKeys.repository]?.clusterValue == location
-        let changes: String = try writer.stamped(try entries(key: key).filter { !isShared || $0.value != nil })
+        var former: [String: String] = [:]
+        for key in ClusterKeys.backupAccess { former[key] = writer.reports[master]?[key]?.clusterValue }
+        let access: [String: String?] = RepositoryAccess.changes(given: try entries(key: key), former: former)
+        let changes: String = try writer.stamped(access)
         let nodes: [Int] = writer.cluster.members.filter { !$0.isWitness }.map(\.id)
-        try prove(changes, on: nodes)
+        do throws(CommandFailure) { try prove(changes, on: nodes) } catch {
+            let kept: [String] = former.keys.filter { access[$0] == nil }.sorted()
+            let advice: String =
+                "\nThe test used the cluster's \(kept.joined(separator: ", ")). "
+                + "To drop them, first run ddbnode config unset backup.repository."
+            throw CommandFailure(error.message + (kept.isEmpty ? "" : advice), error.code)
+        }
         terminal.say("The test of \(location) has passed on \(nodeList(nodes)).")
         if isNew, let key, let path = wanted.keyFile { try createSecretFile(path, key) }
         let keyPath: String? = try writer.store(.setBackup(changes: changes), terminal)[master]?["backup.keyFile"]?
@@ -74,17 +83,17 @@ package struct BackupEnabler {
         return (try randomSecret() + [0x0A], true)
     }
 
-    private func entries(key: [UInt8]?) throws(CommandFailure) -> [String: String?] {
+    private func entries(key: [UInt8]?) throws(CommandFailure) -> [String: String] {
         let secret: [UInt8]? = try wanted.secretKeyFile.map(read) ?? secretKey.map { Array(($0 + "\n").utf8) }
         let access: [String: String?] = [
             ClusterKeys.repository: location, "backup.endpoint": wanted.endpoint, "backup.region": wanted.region,
             "backup.accessKeyId": wanted.accessKeyID, "backup.serverSideEncryption": wanted.serverSideEncryption,
-            "backup.addressing": wanted.addressing == .auto ? nil : wanted.addressing.rawValue,
+            "backup.addressing": addressing?.rawValue,
             "backup.kmsKeyId": wanted.kmsKeyID, "backup.keyFile": key.map(Digests.base64),
             "backup.secretKeyFile": secret.map(Digests.base64),
             "backup.caFile": try wanted.caFile.map(read).map(Digests.base64),
         ]
-        return access.merging(schedules.filter { $0.value != nil }) { $1 }
+        return access.merging(schedules) { $1 }.compactMapValues(\.self)
     }
 
     private func read(_ path: String) throws(CommandFailure) -> [UInt8] {

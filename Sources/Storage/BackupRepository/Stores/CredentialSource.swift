@@ -18,7 +18,7 @@ enum CredentialSource: Equatable, Sendable {
     case fixed(AccessKeys)
     case secretFile(id: String, path: String, sessionToken: String?)
     case webIdentity(tokenFile: String, role: String, session: String, endpoint: String)
-    case sharedFile(path: String, profile: String)
+    case profile(AWSProfile)
     case container(url: String, token: String?, tokenFile: String?)
 
     private static let fileBytesMax: Int = 1 << 20
@@ -27,8 +27,6 @@ enum CredentialSource: Equatable, Sendable {
     init(_ settings: BackupSettings, region: String, environment: [String: String]) throws(OperationFailure) {
         let id: String? = settings.accessKeyID ?? environment["AWS_ACCESS_KEY_ID"]
         let token: String? = environment["AWS_SESSION_TOKEN"]
-        let homeFile: String? =
-            environment["AWS_PROFILE"] == nil ? nil : environment["HOME"].map { $0 + "/.aws/credentials" }
         if let id, let path = settings.secretKeyFile {
             self = .secretFile(id: id, path: path, sessionToken: token)
         } else if let id, let secret = environment["AWS_SECRET_ACCESS_KEY"] {
@@ -40,8 +38,10 @@ enum CredentialSource: Equatable, Sendable {
             self = .webIdentity(
                 tokenFile: file, role: role, session: environment["AWS_ROLE_SESSION_NAME"] ?? "ddbnode",
                 endpoint: endpoint)
-        } else if let path = environment["AWS_SHARED_CREDENTIALS_FILE"] ?? homeFile {
-            self = .sharedFile(path: path, profile: environment["AWS_PROFILE"] ?? "default")
+        } else if environment["AWS_SHARED_CREDENTIALS_FILE"] ?? environment["AWS_PROFILE"] != nil,
+            let profile = AWSProfile(environment)
+        {
+            self = .profile(profile)
         } else if let url = environment["AWS_CONTAINER_CREDENTIALS_RELATIVE_URI"].map({ "http://169.254.170.2" + $0 })
             ?? environment["AWS_CONTAINER_CREDENTIALS_FULL_URI"]
         {
@@ -73,11 +73,11 @@ enum CredentialSource: Equatable, Sendable {
         case .secretFile(let id, let path, let token):
             return AccessKeys(
                 id: id, secret: String(decoding: try readBackupSecret(path).bytes, as: UTF8.self), sessionToken: token)
-        case .sharedFile(let path, let profile):
-            let values: [String: String] = Self.section(profile, in: try Self.text(of: path))
+        case .profile(let profile):
+            let values: [String: String] = try OperationFailure.catching(profile.values)
             return try Self.keys(
                 ["aws_access_key_id", "aws_secret_access_key", "aws_session_token", ""].map { values[$0] },
-                from: "the profile \(profile) of \(path)")
+                from: profile.description)
         case .webIdentity(let file, let role, let session, let endpoint):
             let form: [String: String] = [
                 "Action": "AssumeRoleWithWebIdentity", "Version": "2011-06-15", "RoleArn": role,
@@ -134,19 +134,6 @@ enum CredentialSource: Equatable, Sendable {
             throw OperationFailure("the credentials file \(path) does not exist")
         }
         return String(decoding: Secret.trimming(bytes), as: UTF8.self)
-    }
-
-    static func section(_ name: String, in text: String) -> [String: String] {
-        var values: [String: String] = [:]
-        var isInSection: Bool = false
-        for line in text.split(whereSeparator: \.isNewline) {
-            if let heading = line.prefixMatch(of: /\s*\[\s*(.*?)\s*\]/) {
-                isInSection = heading.1 == name
-            } else if isInSection, let setting = line.prefixMatch(of: /\s*(\w+)\s*=\s*(\S+)/) {
-                values[setting.1.lowercased()] = String(setting.2)
-            }
-        }
-        return values
     }
 }
 

@@ -35,14 +35,16 @@ struct S3Address: Equatable {
 extension BackupSettings {
     package var isInBucket: Bool { repository?.hasPrefix("s3://") == true }
 
-    /// Fills in the address, the region and the CA that the variables of Amazon's tools give.
+    /// Fills in the address, the region and the CA that the variables or the profile of Amazon's tools give.
     package func completed(by environment: [String: String]) -> BackupSettings {
         guard isInBucket else { return self }
         func first(_ names: String...) -> String? { names.compactMap { environment[$0] }.first { !$0.isEmpty } }
+        let profile: [String: String] = (try? AWSProfile(environment)?.values()) ?? [:]
         var settings: BackupSettings = self
-        settings.endpoint = endpoint ?? first("AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL")
-        settings.region = region ?? first("AWS_REGION", "AWS_DEFAULT_REGION")
-        settings.caFile = caFile ?? first("AWS_CA_BUNDLE", "CURL_CA_BUNDLE", "SSL_CERT_FILE")
+        settings.endpoint = endpoint ?? first("AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL") ?? profile["endpoint_url"]
+        settings.region = region ?? first("AWS_REGION", "AWS_DEFAULT_REGION") ?? profile["region"]
+        settings.caFile =
+            caFile ?? first("AWS_CA_BUNDLE") ?? profile["ca_bundle"] ?? first("CURL_CA_BUNDLE", "SSL_CERT_FILE")
         return settings
     }
 }

@@ -134,7 +134,21 @@ final class S3Store: ObjectStore {
             response.status == 404 && code != "NoSuchBucket"
             || ["RequestTimeout", "OperationAborted", "BadDigest"].contains(code)
         guard !response.isWorthRetrying, !isPassing, !hasRenewed(keys, after: code) else { throw .transient(reason) }
-        throw OperationFailure(.refused, "\(reason); check the bucket, the region, the credentials and the clock")
+        let advice: String =
+            Self.region(namedBy: response).flatMap {
+                $0 == region ? nil : "the bucket is in the region \($0), so give --region \($0)"
+            }
+            ?? "check the bucket, the region, the credentials and the clock"
+        throw OperationFailure(.refused, "\(reason); \(advice)")
+    }
+
+    /// A refused signature names the bucket's region, and a redirection names an endpoint in it.
+    private static func region(namedBy response: HTTPClient.Response) -> String? {
+        let text: String = String(decoding: response.body.prefix(4096), as: UTF8.self)
+        let inEndpoint: Substring? = xmlElements("Endpoint", in: text).first?.firstMatch(
+            of: /s3[.-]([a-z0-9-]+)\.amazonaws\./)?.1
+        let name: String? = xmlElements("Region", in: text).first ?? inEndpoint.map(String.init)
+        return name?.wholeMatch(of: /[A-Za-z0-9_-]{1,40}/) == nil ? nil : name
     }
 
     private func signed(

@@ -1,4 +1,5 @@
 import BlockingClient
+import Foundation
 import NodeConfig
 import Testing
 
@@ -29,6 +30,36 @@ struct StoreSettingsTests {
 
     @Test func `a shared file has several profiles`() {
         let text = "# keys\r\n[default]\r\naws_access_key_id=a\r\n[ backup ]\r\nAWS_ACCESS_KEY_ID = b # new\r\n;aws_access_key_id = c\r\n"
-        #expect(["default", "backup", "other"].map { CredentialSource.section($0, in: text)["aws_access_key_id"] } == ["a", "b", nil])
+        #expect(["default", "backup", "other"].map { AWSProfile.section($0, in: text)["aws_access_key_id"] } == ["a", "b", nil])
+    }
+
+    @Test func `a profile supplies what neither the settings nor the variables give`() throws {
+        let home = FileManager.default.temporaryDirectory.appending(path: "ddbnode-aws-\(UUID())")
+        try FileManager.default.createDirectory(at: home.appending(path: ".aws"), withIntermediateDirectories: true)
+        defer { try? FileManager.default.removeItem(at: home) }
+        let text = """
+            [default]
+            region = us-west-2
+            [backup]
+            region = not-a-profile
+            [profile backup]
+            s3 =
+              region = of-one-service
+            region = eu-west-1
+            endpoint_url = https://store
+            """
+        try text.write(to: home.appending(path: ".aws/config"), atomically: false, encoding: .utf8)
+        var settings = BackupSettings()
+        settings.repository = "s3://b"
+        func completed(_ variables: [String: String]) -> [String?] {
+            let result = settings.completed(by: variables.merging(["HOME": home.path]) { $1 })
+            return [result.region, result.endpoint]
+        }
+        #expect(completed([:]) == [nil, nil])
+        #expect(completed(["AWS_PROFILE": "backup"]) == ["eu-west-1", "https://store"])
+        #expect(completed(["AWS_CONFIG_FILE": home.path + "/.aws/config"]) == ["us-west-2", nil])
+        #expect(completed(["AWS_PROFILE": "backup", "AWS_REGION": "sa-east-1"]) == ["sa-east-1", "https://store"])
+        settings.region = "own"
+        #expect(completed(["AWS_PROFILE": "backup", "AWS_REGION": "sa-east-1"]) == ["own", "https://store"])
     }
 }
