@@ -15,7 +15,8 @@ import Telemetry
 /// The options that say how to reach an object store.
 struct StoreOptions: ParsableArguments {
     @Option(help: ArgumentHelp("An S3-compatible store (default: AWS_ENDPOINT_URL, else Amazon S3).", valueName: "url")) var endpoint: String?
-    @Option(help: ArgumentHelp("The store's region (default: AWS_REGION, else us-east-1).", valueName: "name")) var region: String?
+    @Option(help: ArgumentHelp("The store's region (default: AWS_REGION, else that of AWS_PROFILE, else us-east-1).", valueName: "name")) var region:
+        String?
     @Option(help: ArgumentHelp("A PEM file with the store's private CA (default: AWS_CA_BUNDLE).", valueName: "file")) var caFile: String?
 
     @Option(help: ArgumentHelp("auto, path or virtual-host: where a request names the bucket.", valueName: "style"), transform: parseAddressing)
@@ -90,15 +91,25 @@ struct TargetOptions: ParsableArguments {
     @Option(help: ArgumentHelp("The history to use, if several have the moment. ddbnode backup list shows them.", valueName: "id")) var history:
         String?
 
+    @Option(help: ArgumentHelp("Leave out this transaction, if it cannot be replayed. The option may be repeated.", valueName: "gtid"))
+    var skipGtid: [String] = []
+
     func validate() throws {
         guard [to, toGtid, beforeGtid].compactMap(\.self).count <= 1 else {
             throw ValidationError("Give only one of --to, --to-gtid and --before-gtid.")
         }
         _ = try to.map(parseMoment)
-        if let text = toGtid ?? beforeGtid, GTID(text) == nil { throw ValidationError("A GTID has the form 0-1-42, is \"\(text)\".") }
+        if let text = ([toGtid, beforeGtid].compactMap(\.self) + skipGtid).first(where: { GTID($0) == nil }) {
+            throw ValidationError("A GTID has the form 0-1-42, is \"\(text)\".")
+        }
     }
 
-    var isGiven: Bool { to ?? toGtid ?? beforeGtid ?? history != nil }
+    var isGiven: Bool { to ?? toGtid ?? beforeGtid ?? history != nil || !skipGtid.isEmpty }
+    var skipped: [GTID] { skipGtid.compactMap { GTID($0) } }
+
+    func request(base: String?, _ terminal: Terminal) -> RestorePlan.Request {
+        RestorePlan.Request(target(terminal), history: history, base: base, skipped: skipped)
+    }
 
     /// States how a time was understood.
     func target(_ terminal: Terminal) -> RestoreTarget {
@@ -277,7 +288,7 @@ struct RestoreCommand: ParsableCommand {
         try output.run { terminal in
             let path: String = Installation.absolute(data)
             let restored: RestoredDirectory = try restoration.restore(
-                RestorePlan.Request(moment.target(terminal), history: moment.history, base: start.base), into: path, terminal)
+                moment.request(base: start.base, terminal), into: path, terminal)
             let options: [String] = restored.environment.options.sorted(by: <).map { "--\($0)=\(isSecretOption($0, value: $1) ? "(hidden)" : $1)" }
             let lines: [String] =
                 restored.report + (options.isEmpty ? [] : ["The cluster had these database.options: \(options.joined(separator: " "))"]) + [
@@ -313,7 +324,7 @@ struct RestoreTableCommand: ParsableCommand {
         let name = try newName.map(parseTableName) ?? QualifiedName(database: table.database, table: table.table + "_restored")
         try cluster.run(at: try words.dropLast().first.map(parseEndpoint)) { client, terminal in
             try BackupClient(client, terminal).restore(
-                TableRestoreRequest(table: table, copy: name, target: moment.target(terminal), history: moment.history))
+                TableRestoreRequest(table: table, copy: name, target: moment.target(terminal), history: moment.history, skipped: moment.skipped))
             return 0
         }
     }

@@ -119,7 +119,7 @@ struct InitCommand: ParsableCommand {
         var restoration: Restoration = try repository.restoration(needsRepository: restore)
         restoration.isClone = clone
         try options.output.run { terminal in
-            if restore { restoration.request = RestorePlan.Request(moment.target(terminal), history: moment.history, base: start.base) }
+            if restore { restoration.request = moment.request(base: start.base, terminal) }
             var founder = ClusterFounder(options.installation, restoration)
             founder.clusterName = name
             founder.administrator = adminUser

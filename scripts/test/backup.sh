@@ -17,6 +17,7 @@ usage: scripts/test/backup.sh [part ...]
   stores-day          the requests and the time for restoring a day of one-second segments
   faults, faults-s3   kills of nodes, a stalled store and the loss of all nodes under load, then restores to random GTIDs
   damage              stock tools, damaged objects, retention, drills, a broken chain and another cluster's repository
+  replay              a statement that was logged with an error, a replay that stops, and --skip-gtid
   tables              restore-table for many kinds of tables, under unusual server options
   manual-11.8, recovery-11.8, tables-11.8
                       the same on MariaDB 11.8; they need root
@@ -30,7 +31,7 @@ instead of building one.
 TEXT
 }
 
-all=(manual recovery stores damage faults tables survivors disks manual-s3 recovery-s3 faults-s3 listing stores-{outage,idle,day} {manual,recovery,tables}-11.8)
+all=(manual recovery stores damage replay faults tables survivors disks manual-s3 recovery-s3 faults-s3 listing stores-{outage,idle,day} {manual,recovery,tables}-11.8)
 for part in "$@"; do
     case $part in -h | --help) usage; exit 0 ;; esac
     [[ " ${all[*]} speed " == *" $part "* ]] || { printf 'backup.sh: there is no part %s\n\n' "$part" >&2; usage >&2; exit 2; }

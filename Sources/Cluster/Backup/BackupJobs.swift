@@ -93,12 +93,12 @@ import SystemIO
             let live = try access.connect()
             try restore.check(on: live)
             let plan: RestorePlan = try RestorePlan(
-                current: history, RestorePlan.Request(target, history: request.history))
+                current: history, RestorePlan.Request(target, history: request.history, skipped: request.skipped))
             let restored: RestoredDatabase
             do throws(OperationFailure) { restored = try Self.restore(plan, access, job: job) } catch {
                 guard error.isLostObject, let base = plan.alternative else { throw error }
                 let fallback: RestorePlan.Request = RestorePlan.Request(
-                    target, history: plan.history.id, base: base.name)
+                    target, history: plan.history.id, base: base.name, skipped: request.skipped)
                 restored = try Self.restore(try RestorePlan(current: history, fallback), access, job: job)
             }
             let count = try restore.run(from: restored, to: live) { text in

@@ -122,7 +122,8 @@ extension VerifyRequest {
 
     /// Encodes each bound as its number of parts (0 if unbounded), followed by the parts.
     private static func wireFields(_ range: KeyRange) -> [String?] {
-        [range.exclusiveStart, range.inclusiveEnd].flatMap { key in [String(key?.columnValues.count ?? 0)] + (key?.columnValues ?? []) }
+        let bounds: [[String?]] = [range.exclusiveStart?.columnValues ?? [], range.inclusiveEnd?.columnValues ?? []]
+        return bounds.flatMap { parts -> [String?] in ["\(parts.count)"] + parts }
     }
 
     private static func decodeRange(_ rest: inout ArraySlice<String?>) -> KeyRange? {

@@ -2,6 +2,10 @@ import Glibc
 
 /// Builds the command lines of the MariaDB programs that the node runs.
 enum Arguments {
+    /// A server that may not call `chown` replaces a view, and then reports and logs error 35 (EE_CANT_COPY_OWNERSHIP). The statement has
+    /// its whole effect with or without that error, so a replica must accept both. Every other error still stops it.
+    static let ignoreOwnershipError: String = "--slave-skip-errors=35"
+
     /// The arguments for mariadbd. The last occurrence of an option wins, so the operator's options precede the enforced ones.
     static func forServer(_ options: PrivateServerOptions, _ paths: ServerPaths) throws(MariaDBServerError) -> [String] {
         for setting in options.operatorSettings where !ServerPaths.isSafeSingleLine(setting.name) || setting.value.utf8.contains(0) {
@@ -79,7 +83,7 @@ enum Arguments {
 
             // The node's journal is the durable copy of the relay log.
             "--relay-log=relay", "--relay-log-recovery=1", "--relay-log-purge=1", "--sync-relay-log=0",
-            "--skip-slave-start", "--slave-net-timeout=60", "--slave-max-allowed-packet=1G",
+            "--skip-slave-start", "--slave-net-timeout=60", "--slave-max-allowed-packet=1G", ignoreOwnershipError,
             "--event-scheduler=OFF",
             // From 11.4 on the server refuses to purge binlog files while no replica is connected. The node decides what to purge.
             "--loose-slave-connections-needed-for-purge=0",

@@ -36,6 +36,9 @@ final class ArchiveReplay {
     /// The ID of `environment`, and that of the next transaction's.
     private var environmentID: String?, nextEnvironmentID: String?
     private var changesSettings: Bool = false
+    /// The transactions that the plan skips, and that have not ended yet.
+    private var remainingSkips: ArraySlice<GTID>
+    private var isSkipping: Bool = false
 
     init(_ plan: RestorePlan, work: String, progress: @escaping (String) -> Void, launch: @escaping Launcher)
         throws(OperationFailure)
@@ -47,6 +50,7 @@ final class ArchiveReplay {
         environment = plan.base.environment
         reached = plan.base.position
         transactionCount = plan.estimatedTransactionCount
+        remainingSkips = plan.skipped[...]
         relayLog = RelayFile(path: work + "/archive")
         server = try launch(environment)
         try prepareServer()
@@ -54,10 +58,14 @@ final class ArchiveReplay {
 
     /// - Parameter reader: one that begins after the base backup.
     func run(_ reader: inout ArchiveReader) throws(OperationFailure) {
-        guard !plan.isComplete(at: reached) else { return }
-        do throws(OperationFailure) { _ = try reader.read(handle) } catch {
+        do throws(OperationFailure) {
+            if !plan.isComplete(at: reached) { _ = try reader.read(handle) }
+        } catch {
             // Damage after the target does not matter.
             guard error.isLostObject, plan.isComplete(at: reached) else { throw error }
+        }
+        if let gtid = remainingSkips.first {
+            throw OperationFailure("\(gtid) cannot be skipped, because the archive up to \(reached) does not have it")
         }
         transactionCount = Int(reached.sequence - plan.base.position.sequence)
         try apply()
@@ -73,6 +81,13 @@ final class ArchiveReplay {
             guard try plan.includes(gtid, committed: committed) else { return false }
             if let id = nextEnvironmentID.take(), id != environmentID { try changeEnvironment(to: id) }
             time = committed
+            isSkipping = gtid == remainingSkips.first
+        case .event where isSkipping: break
+        case .end(let gtid) where isSkipping:
+            try apply()
+            remainingSkips.removeFirst()
+            reached = Position(gtid)
+            try server.connect().run("SET GLOBAL gtid_slave_pos='\(gtid)'")
         case .event(let event):
             let type: EventType? = EventHeader(event)?.type
             if type == .tableMap, event.dropFirst(Self.tableNameOffset).starts(with: Self.settingsTable) {
@@ -143,12 +158,15 @@ final class ArchiveReplay {
             let applied: String = try connection.textValue("SELECT @@gtid_slave_pos")
             let done: Int = Int(clamping: GTID(applied)?.sequence ?? 0) - Int(clamping: plan.base.position.sequence)
             progress(meter.text(done: done, of: transactionCount))
-            // These are Slave_SQL_Running and Last_SQL_Errno.
-            guard let row = try connection.textRows("SHOW SLAVE STATUS").first, row.count > 36 else {
+            // These are Slave_SQL_Running, Last_SQL_Errno and Last_SQL_Error.
+            guard let row = try connection.textRows("SHOW SLAVE STATUS").first, row.count > 37 else {
                 throw OperationFailure("the replay has stopped")
             }
             guard row[11] == "Yes" else {
-                throw OperationFailure("the transaction after \(applied) cannot be replayed: error \(row[36])")
+                // The thread may have applied more between the two queries.
+                let last: Position = Position(GTID(try connection.textValue("SELECT @@gtid_slave_pos")))
+                throw ReplayFailure(after: last, errorNumber: row[36], message: row[37])
+                    .report(in: plan.history, server, keepingLogAt: work + ".log")
             }
             try requireFreeSpace(in: work)
         }

@@ -30,7 +30,7 @@ struct ReplayServer {
 
             """
         let own: [String] = [
-            "--tmpdir=\(work)", "--init-file=\(work)/account.sql", "--relay-log=\(work)/relay",
+            "--init-file=\(work)/account.sql", "--relay-log=\(work)/relay",
             "--server-id=\(UInt32.max)", "--init-slave=\(SessionVariables.applierSetupSQL)",
             "--slave-parallel-threads=0",
             "--max-allowed-packet=1G", "--innodb-buffer-pool-size=256M", "--innodb-log-file-size=256M",
@@ -88,6 +88,8 @@ struct ReplayServer {
                 "SET GLOBAL \(Quoting.identifier(name)) = \(isNumber ? value : Quoting.stringLiteral(value))")
         }
     }
+
+    var logPath: String { server.logPath }
 
     func connect() throws(OperationFailure) -> BlockingConnection {
         try .forLoading(socket: server.socket, name: "the scratch server", user: Self.user, password: password)

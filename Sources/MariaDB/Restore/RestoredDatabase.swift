@@ -23,7 +23,8 @@ package final class RestoredDatabase {
     var datadir: String { work + "/mariadb" }
 
     /// - Parameters:
-    ///   - work: an absolute path. The directory is replaced if it exists.
+    ///   - work: an absolute path. The directory is replaced if it exists. A replay that stops leaves the server's
+    ///     log at this path with the suffix `.log`.
     ///   - machine: this machine's settings, which name the server's program and can supply secret options.
     package init(_ plan: RestorePlan, work: String, machine: DatabaseSettings, progress: @escaping (String) -> Void)
         throws(OperationFailure)
@@ -36,7 +37,7 @@ package final class RestoredDatabase {
         environment = plan.base.environment
         let programs: MariaDBPrograms = MariaDBPrograms(server: machine.serverProgramPath)
         try Self.requireSeries(of: plan.base, programs)
-        try? FileTree.remove(work)
+        for path in [work, work + ".log"] { try? FileTree.remove(path) }
         do throws(SystemError) { try FileIO.createDirectories(datadir, mode: 0o700) } catch {
             throw OperationFailure("\(work) cannot be created: \(error)")
         }
@@ -129,11 +130,12 @@ package final class RestoredDatabase {
         }
     }
 
-    /// Checks the tables, reads what only the history's earlier moments need, and records the drill. Returns the number
-    /// of tables.
+    /// Checks the tables, runs the last steps of a restore, reads what only the history's earlier moments need, and
+    /// records the drill. Returns the number of tables.
     package func completeDrill() throws(OperationFailure) -> Int {
         if let table = incompleteTables.first { throw OperationFailure(EmptiedTables.explanation(table)) }
         let count: Int = try checkTables()
+        _ = try NewHistory(self)
         let earlier: [History.Base] = try plan.history.bases(strictly: true).filter { $0.name != plan.base.name }
         progress("reading the earlier backups")
         for base in earlier { try plan.history.read(base) }

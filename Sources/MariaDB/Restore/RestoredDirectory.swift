@@ -13,10 +13,6 @@ import SystemIO
 /// needs to configure the node.
 package struct RestoredDirectory {
     private static let recordBytesMax: Int = 4 << 20
-    private static let accountsSQL: String = """
-        SELECT User, Host, Create_user_priv FROM mysql.user WHERE is_role = 'N' AND User NOT LIKE 'ddbnode%' \
-        AND NOT (User IN ('root', 'mysql', 'mariadb.sys') AND Host IN ('localhost', '127.0.0.1', '::1'))
-        """
 
     package let path: String
     private var fields: [String: String]
@@ -49,7 +45,7 @@ package struct RestoredDirectory {
             case .before(let gtid): "before \(gtid)"
             case .time(let moment): moment.text
             }
-        return "\(plan.history.id) \(target)"
+        return "\(plan.history.id) \(target)" + plan.skipped.map { " without \($0)" }.joined()
     }
 
     /// Returns nil unless the directory is as a restore has left it.
@@ -99,7 +95,7 @@ package struct RestoredDirectory {
         fields = Fields.prefixed("key.", repositoryKeys)
         do throws(OperationFailure) {
             let restored: RestoredDatabase = try RestoredDatabase(
-                plan, work: work + "/work", machine: machine, progress: progress)
+                plan, work: work + "/replay", machine: machine, progress: progress)
             // The final sync would write them to the disk.
             try? FileTree.remove(downloads)
             try install(restored)
@@ -107,7 +103,7 @@ package struct RestoredDirectory {
             guard ((try? FileIO.entryNames(in: downloads)) ?? []).isEmpty else {
                 throw OperationFailure("\(error)\nThe same command continues with the downloads in \(work).")
             }
-            try? FileTree.remove(work)
+            if !FileIO.exists(work + "/replay.log") { try? FileTree.remove(work) }
             throw error
         }
         try? FileTree.remove(work)
@@ -115,28 +111,15 @@ package struct RestoredDirectory {
 
     /// Gives the data a new history, and moves it to where a node expects its database.
     private mutating func install(_ restored: RestoredDatabase) throws(OperationFailure) {
-        let connection: BlockingConnection = try restored.connect()
-        try ArchiveIdentity.forget(on: connection)
-        try ArchiveIdentity(clusterID: restored.plan.history.repository.clusterID, history: History.makeID()).store(
-            on: connection)
-        var notes: [String] = try Self.endImport(on: connection) + Self.prepareEvents(on: connection)
-        if case let count = try connection.rows("XA RECOVER").count, count > 0 {
-            notes.append(
-                "Prepared XA transactions (\(count)) hold their locks until you commit or roll them back. XA RECOVER lists them."
-            )
-        }
-        notes += restored.incompleteTables.map { "The table \(EmptiedTables.explanation($0))." }
-        try connection.run("SET GLOBAL gtid_slave_pos=''")
-        let accounts: [[String]] = try connection.textRows(Self.accountsSQL)
-        try restored.stop()
+        let start: NewHistory = try NewHistory(restored)
         fields["plan"] = Self.summary(restored.plan)
         fields["history"] = restored.plan.history.id
         fields["base"] = restored.plan.base.name
         fields["position"] = "\(restored.position)"
         fields["time"] = restored.time.text
-        fields["administrator"] = accounts.contains { $0[2] == "Y" } ? "yes" : nil
-        fields["users"] = CommandMessage.encode([accounts.filter { $0[1] == "%" }.map { $0[0] }])
-        for (index, note) in notes.enumerated() { fields["note.\(index)"] = note }
+        fields["administrator"] = start.hasAdministrator ? "yes" : nil
+        fields["users"] = CommandMessage.encode([start.users])
+        for (index, note) in start.notes.enumerated() { fields["note.\(index)"] = note }
         fields.merge(Fields.prefixed("environment.", restored.environment.fields)) { $1 }
         try writeRecord()
         let descriptor: Int32 = open(path, O_RDONLY | O_CLOEXEC)
@@ -156,43 +139,6 @@ package struct RestoredDirectory {
                 throw SystemError("rename \(draft)")
             }
         }
-    }
-
-    /// The import's source still has the accident in its binlog, and may serve the application by now.
-    private static func endImport(on connection: BlockingConnection) throws(OperationFailure) -> [String] {
-        let stored: String? = try connection.textRowsIfPresent("SELECT value FROM ddbnode.import WHERE name = 'phase'")
-            .first?.first
-        guard let phase = stored.flatMap(ImportPhase.init), phase.isActive else { return [] }
-        try connection.run("DELETE FROM ddbnode.import")
-        let isPartial: Bool = phase == .copying || phase == .aborting
-        return [
-            "An import was in its phase \(phase.rawValue) at that moment. It has been ended, so the node will not contact its source."
-                + (isPartial ? " The imported tables are incomplete." : "")
-        ]
-    }
-
-    /// The server would at once run a one-time event whose time has passed, although it may have been the accident.
-    private static func prepareEvents(on connection: BlockingConnection) throws(OperationFailure) -> [String] {
-        let recorded: [[String]] = try connection.textRowsIfPresent("SELECT db, name FROM ddbnode.events WHERE enabled")
-        let enabled: [[String]] = try connection.textRows(
-            "SELECT db, name, status, execute_at <= UTC_TIMESTAMP() FROM mysql.event"
-        ).filter {
-            $0[2] == "ENABLED" || recorded.contains(Array($0.prefix(2)))
-        }
-        let overdue: [[String]] = enabled.filter { $0[3] == "1" }
-        for event in overdue {
-            let condition: String =
-                "db = \(Quoting.stringLiteral(event[0])) AND name = \(Quoting.stringLiteral(event[1]))"
-            try connection.run("UPDATE mysql.event SET status = 'DISABLED', modified = modified WHERE \(condition)")
-            _ = try connection.textRowsIfPresent("UPDATE ddbnode.events SET enabled = FALSE WHERE \(condition)")
-        }
-        // A new master restores the status of the events that it has not changed itself.
-        try connection.run("UPDATE mysql.event SET originator = 0, modified = modified")
-        let names: String =
-            overdue.prefix(20).map { "\($0[0]).\($0[1])" }.joined(separator: ", ")
-            + (overdue.count > 20 ? " and others" : "")
-        return overdue.isEmpty
-            ? [] : ["These one-time events were due after that moment, and are now disabled: \(names)."]
     }
 
     /// Makes the data a stranger to its repository, so that no configuration lets it write there, and stops its events.

@@ -9,8 +9,11 @@ package struct RestorePlan: Sendable {
         package var target: RestoreTarget
         /// The only history and the only base backup to consider.
         package var history: String?, base: String?
+        /// The transactions to leave out.
+        package var skipped: [GTID]
 
-        package init(_ target: RestoreTarget, history: String? = nil, base: String? = nil) {
+        package init(_ target: RestoreTarget, history: String? = nil, base: String? = nil, skipped: [GTID] = []) {
+            self.skipped = skipped
             self.target = target
             self.history = history
             self.base = base
@@ -23,6 +26,8 @@ package struct RestorePlan: Sendable {
     package var history: History
     package let base: History.Base
     package let target: RestoreTarget
+    /// The transactions to leave out, in the order of the log.
+    package let skipped: [GTID]
     /// An earlier base backup that leads to the target too.
     package let alternative: History.Base?
 
@@ -95,7 +100,11 @@ package struct RestorePlan: Sendable {
         self.history = history
         self.base = base
         target = request.target
+        skipped = Set(request.skipped).sorted { $0.sequence < $1.sequence }
         alternative = bases.dropLast().last
+        guard let first = skipped.first, first.sequence <= base.position.sequence else { return }
+        throw OperationFailure(
+            "\(first) cannot be skipped, because the base backup \(base.name) at \(base.position) has its effect")
     }
 
     /// A restored copy of a cluster can run beside it and outlast it, so only the operator knows which one is meant. A copy

@@ -39,7 +39,8 @@ package enum BackupRequest: Equatable, Sendable {
                 TableRestoreRequest(
                     table: QualifiedName(database: fields["database"] ?? "", table: fields["table"] ?? ""),
                     copy: QualifiedName(database: fields["new_database"] ?? "", table: fields["new_table"] ?? ""),
-                    target: RestoreTarget(message: fields["target"] ?? "", parseTime), history: fields["history"]))
+                    target: RestoreTarget(message: fields["target"] ?? "", parseTime), history: fields["history"],
+                    skipped: (fields["skipped"] ?? "").split(separator: ",").compactMap { GTID($0) }))
         }
     }
 
@@ -60,6 +61,7 @@ package enum BackupRequest: Equatable, Sendable {
                 "database": request.table.database, "table": request.table.table,
                 "new_database": request.copy.database, "new_table": request.copy.table,
                 "target": request.target?.message, "history": request.history,
+                "skipped": request.skipped.isEmpty ? nil : request.skipped.map(\.description).joined(separator: ","),
             ]
             return .backup(.restoreTable, message: CommandMessage.encode(fields: fields))
         }
@@ -103,8 +105,11 @@ package struct TableRestoreRequest: Equatable, Sendable {
     /// Nil if the request names no valid moment.
     package let target: RestoreTarget?
     package let history: String?
+    /// The transactions that the replay leaves out.
+    package let skipped: [GTID]
 
-    package init(table: QualifiedName, copy: QualifiedName, target: RestoreTarget?, history: String?) {
+    package init(table: QualifiedName, copy: QualifiedName, target: RestoreTarget?, history: String?, skipped: [GTID] = []) {
+        self.skipped = skipped
         self.table = table
         self.copy = copy
         self.target = target

@@ -9,39 +9,41 @@ package final class ScratchServer {
     /// The length that the private directory and the socket's name add to a path.
     private static let socketSuffixBytes: Int = 40
 
-    /// A private directory for the socket and the log.
-    private let directory: String
+    /// Private directories. A server that starts deletes all temporary tables in its `tmpdir`, also those of other servers.
+    private let directory: String, socketDirectory: String
     private let process: ServerProcess
 
-    package var socket: String { directory + "/socket" }
+    package var socket: String { socketDirectory + "/socket" }
+    package var logPath: String { directory + "/log" }
 
     /// Blocks until the server accepts connections.
     ///
     /// - Parameters:
-    ///   - work: a directory for temporary files. `/tmp` takes its place if its path is too long for a socket.
+    ///   - work: a directory for temporary files. The socket is in `/tmp` if that path is too long for one.
     ///   - settings: the options with which the files were written.
     ///   - options: further arguments, which override the settings.
     ///   - variables: changes to the environment.
     package init(
         _ programs: MariaDBPrograms, datadir: String, work: String, settings: [ServerSetting], options: [String], variables: [String: String?] = [:]
     ) throws(MariaDBServerError) {
-        let parent: String = work.utf8.count + Self.socketSuffixBytes <= ServerPaths.socketPathBytesMax ? work : "/tmp"
-        let directory: String = try System.attempt("create a directory in", parent) { () throws(SystemError) in
-            try FileTree.createTemporary(prefix: "ddbnode-scratch", in: parent)
-        }
+        let directory: String = try Self.createDirectory(in: work)
+        let hasRoomForSocket: Bool = work.utf8.count + Self.socketSuffixBytes <= ServerPaths.socketPathBytesMax
+        let socketDirectory: String = hasRoomForSocket ? directory : try Self.createDirectory(in: "/tmp")
         let isolation: [String] = [
-            "--datadir=\(datadir)", "--socket=\(directory)/socket", "--pid-file=\(directory)/pid", "--skip-networking",
-            "--skip-log-bin", "--skip-slave-start", "--event-scheduler=OFF", "--loose-feedback=OFF",
+            "--datadir=\(datadir)", "--tmpdir=\(directory)", "--socket=\(socketDirectory)/socket", "--pid-file=\(directory)/pid",
+            "--skip-networking", "--skip-log-bin", "--skip-slave-start", "--event-scheduler=OFF", "--loose-feedback=OFF",
+            Arguments.ignoreOwnershipError,
         ]
         do throws(MariaDBServerError) {
             process = try ServerProcess(
                 programs, ServerSetting.arguments(for: settings) + isolation + options, secretsOf: settings, secretsFile: directory + "/secrets.cnf",
                 variables: variables, in: ".", log: try ServerLog(path: directory + "/log"))
         } catch {
-            try? FileTree.remove(directory)
+            for path in [directory, socketDirectory] { try? FileTree.remove(path) }
             throw error
         }
         self.directory = directory
+        self.socketDirectory = socketDirectory
         switch process.waitUntilReady(socket: socket, stop: StopRequest(), silenceMs: Self.startSilenceMs) {
         case .ready: break
         case .exit: throw .startFailed(how: "\(process.child.reap())", lastLogLines: process.log.lastLines())
@@ -52,7 +54,13 @@ package final class ScratchServer {
 
     deinit {
         process.child.terminate(graceMs: 0)
-        try? FileTree.remove(directory)
+        for path in [directory, socketDirectory] { try? FileTree.remove(path) }
+    }
+
+    private static func createDirectory(in parent: String) throws(MariaDBServerError) -> String {
+        try System.attempt("create a directory in", parent) { () throws(SystemError) in
+            try FileTree.createTemporary(prefix: "ddbnode-scratch", in: parent)
+        }
     }
 
     /// Shuts the server down cleanly, which makes its files durable.

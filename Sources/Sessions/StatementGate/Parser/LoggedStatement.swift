@@ -31,6 +31,9 @@ package struct LoggedStatement: Sendable {
     }
 
     private static let definitionVerbs: Set<String> = ["create", "alter", "drop", "rename", "truncate"]
+    private static let objectTypes: Set<String> = [
+        "database", "schema", "table", "index", "sequence", "view", "trigger", "procedure", "function", "package", "event", "server",
+    ]
     private static let partitionMaintenanceVerbs: Set<String> = ["analyze", "optimize", "repair", "check"]
     private static let wordsBeforeWrittenTable: Set<String> = ["low_priority", "high_priority", "delayed", "quick", "ignore", "into", "from"]
 
@@ -60,6 +63,16 @@ package struct LoggedStatement: Sendable {
 
     /// The first two words, which name the kind of statement and reveal no value.
     package var summary: String { [verb, tokens.word(start + 1)].filter { !$0.isEmpty }.joined(separator: " ").uppercased() }
+
+    /// For DDL, the verb with the type and the name of the object, and otherwise the `summary`. It reveals no value.
+    package var title: String {
+        guard kind == .definition else { return summary }
+        let typeIndex: Int? = tokens.topLevelIndices(start..<tokens.elements.count).first { Self.objectTypes.contains(tokens.word($0)) }
+        let words: [String?] = [verb, tokens.hasWords("or", "replace", at: start + 1) ? "or replace" : nil, typeIndex.map { tokens.word($0) }]
+        let named: [Object] = objects.isEmpty ? typeIndex.map { tables(from: $0 + 1) } ?? [] : objects
+        let name: String? = named.first.map { [$0.database, $0.table ?? ""].filter { !$0.isEmpty }.joined(separator: ".") }
+        return (words.map { $0?.uppercased() } + [name]).compactMap(\.self).joined(separator: " ")
+    }
 
     package var kind: Kind {
         switch verb {
