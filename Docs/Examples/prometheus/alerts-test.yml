@@ -4,6 +4,39 @@ evaluation_interval: 5s
 tests:
   - interval: 5s
     input_series:
+      - {series: 'up{job="ddbnode-gateway",instance="never-seen"}', values: 0+0x181}
+      - {series: 'up{job="ddbnode-apps",instance="a"}', values: 1+0x120 0+0x60}
+      - {series: 'ddbnode_gateway_info{job="ddbnode-apps",instance="a"}', values: 1+0x120 stale}
+      - {series: 'up{job="ddbnode-payment-gateway",instance="node"}', values: 1+0x120 0+0x60}
+      - {series: 'ddbnode_info{job="ddbnode-payment-gateway",instance="node"}', values: 1+0x120 stale}
+      - {series: 'ddbnode_writable{job="ddbnode-payment-gateway",instance="node"}', values: 1+0x120 stale}
+    alert_rule_test:
+      - {alertname: DdbnodeNoWrites, eval_time: 10m}
+      - {alertname: DdbnodeNodeDown, eval_time: 10m}
+      - alertname: DdbnodeNoWrites
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: {job: ddbnode-payment-gateway, severity: critical}
+            exp_annotations: {summary: "No node of this cluster accepts writes."}
+      - alertname: DdbnodeGatewayDown
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: {job: ddbnode-gateway, instance: never-seen, severity: critical}
+            exp_annotations: {summary: "The gateway does not answer Prometheus."}
+          - exp_labels: {job: ddbnode-apps, instance: a, severity: critical}
+            exp_annotations: {summary: "The gateway does not answer Prometheus."}
+  - interval: 5s
+    input_series:
+      - {series: 'ddbnode_gateway_ready{job="ddbnode-gateway",instance="a"}', values: 1+0x120 0+0x60}
+    alert_rule_test:
+      - {alertname: DdbnodeGatewayNotReady, eval_time: 10m10s}
+      - alertname: DdbnodeGatewayNotReady
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: {job: ddbnode-gateway, instance: a, severity: critical}
+            exp_annotations: {summary: "The gateway has no master; its /health gives the reason."}
+  - interval: 5s
+    input_series:
       - {series: 'up{job="ddbnode",instance="a"}', values: 1+0x120 0+0x60}
     alert_rule_test:
       - {alertname: DdbnodeNodeDown, eval_time: 10m10s}

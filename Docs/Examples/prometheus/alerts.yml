@@ -1,14 +1,32 @@
 # Alerts for ddbnode. Each cluster is one job, whose name begins with "ddbnode", scraped every 15 s or more often.
+# Its gateways may be in that job, or in another.
 groups:
   - name: ddbnode
     rules:
+      # A target is what it has last reported to be. If it has not answered for a day, the name of its job decides.
+      - record: ddbnode:gateway:up
+        expr: >
+          up and on (job, instance) last_over_time(ddbnode_gateway_info[1d])
+          or up{job=~"ddbnode.*gateway.*"} unless on (job, instance) last_over_time(ddbnode_info[1d])
+      - record: ddbnode:node:up
+        expr: up{job=~"ddbnode.*"} unless on (job, instance) ddbnode:gateway:up
+      - alert: DdbnodeGatewayDown
+        expr: ddbnode:gateway:up == 0
+        for: 10s
+        labels: {severity: critical}
+        annotations: {summary: "The gateway does not answer Prometheus."}
+      - alert: DdbnodeGatewayNotReady
+        expr: ddbnode_gateway_ready == 0
+        for: 30s
+        labels: {severity: critical}
+        annotations: {summary: "The gateway has no master; its /health gives the reason."}
       - alert: DdbnodeNodeDown
-        expr: up{job=~"ddbnode.*"} == 0
+        expr: ddbnode:node:up == 0
         for: 10s
         labels: {severity: warning}
         annotations: {summary: "The node does not answer Prometheus."}
       - alert: DdbnodeNoWrites
-        expr: max by (job) (ddbnode_writable or 0 * up{job=~"ddbnode.*"}) == 0
+        expr: max by (job) (ddbnode_writable or 0 * ddbnode:node:up) == 0
         for: 10s
         labels: {severity: critical}
         annotations: {summary: "No node of this cluster accepts writes."}

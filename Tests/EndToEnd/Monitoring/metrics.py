@@ -13,11 +13,12 @@ EXAMPLES = ROOT / "Docs/Examples"
 class Prometheus:
     """With the example's configuration and alerts, once a second."""
 
-    def __init__(self, cluster):
+    def __init__(self, cluster, gateway=None):
         self.port = free_port()
         text = (EXAMPLES / "prometheus/prometheus.yml").read_text().replace(": 5s", ": 1s")
         for node in cluster.nodes:
             text = text.replace(f"127.0.0.1:720{node.number}", f"{node.host}:{node.http}")
+        text = text.replace('"127.0.0.1:3506"', f'"{gateway}"' if gateway else "")
         (cluster.home / "prometheus.yml").write_text(text)
         shutil.copy(EXAMPLES / "prometheus/alerts.yml", cluster.home)
         self.process = cluster.start("prometheus", [
@@ -42,7 +43,10 @@ def promtool(*words, text=None):
 
 
 def run(cluster, _):
-    texts = [node.fetch("/metrics") for node in cluster.nodes]
+    port = free_port()
+    gateway = cluster.start_gateway(f"127.0.0.1:{port}")
+    wait("the gateway serves", lambda: fetch("127.0.0.1", port, "/health"))
+    texts = [node.fetch("/metrics") for node in cluster.nodes] + [fetch("127.0.0.1", port, "/metrics")]
     for text in texts:
         promtool("check", "metrics", text=text)
     promtool("check", "config", "prometheus.yml")
@@ -55,9 +59,13 @@ def run(cluster, _):
     families = set(re.findall(r"# TYPE (\w+)", texts[0]))
     odd = families ^ set(re.findall(r"ddbnode_\w+", (ROOT / "Docs/Monitoring.md").read_text()))
     require(not odd, f"Docs/Monitoring.md and the nodes differ in {odd}")
-    prometheus = Prometheus(cluster)
+    prometheus = Prometheus(cluster, f"127.0.0.1:{port}")
+    wait("the rules know the gateway", lambda: prometheus.query("ddbnode:gateway:up == 1"))
+    require(not prometheus.query('ALERTS{job="ddbnode-gateway"}'), "an alert concerns a gateway that is well")
     queries = [target["expr"] for panel in json.loads(grafana)["panels"] for target in panel["targets"]]
     for query in queries:
         wait(f"an answer to {query}", lambda: prometheus.query(re.sub(r"\$__\w+", "1m", query).replace("$job", "ddbnode")), 30)
+    end(gateway)
+    wait("the gateway's alert fires", lambda: "GatewayDown" in prometheus.firing())
     end(prometheus.process)
     print(f"metrics: {len(families)} are clean, {len(alerts)} alerts pass their tests, {len(queries)} queries of Grafana's have answers")
