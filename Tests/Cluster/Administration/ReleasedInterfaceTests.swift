@@ -6,7 +6,8 @@ extension ClusterTier {
     @Suite struct ReleasedInterfaceTests {
         private func golden(_ name: String) throws -> [String] {
             let golden = repositoryRoot + "/Tests/Unit/ReleasedFormatTests/Golden"
-            let texts = try ["0543cd3", "a461fd2"].map { try #require(Files.text("\(golden)/\($0)/\(name)")) }
+            let texts = ["0543cd3", "a461fd2", "e8fe27b"].compactMap { Files.text("\(golden)/\($0)/\(name)") }
+            try #require(!texts.isEmpty)
             return Set(texts.joined().split(separator: "\n").map(String.init)).sorted()
         }
 
@@ -39,7 +40,24 @@ extension ClusterTier {
                 let version = "ddbnode \(try cluster.master.status("version")) (\(try cluster.master.status("commit")))\n"
                 #expect(Processes.shell("\(NodeProcess.binary) --version").output == version)
                 try waitUntil("the nodes agree on the protocol") { try cluster.slave(1).status("protocol.cluster") == "3" }
+                try Machines.run { try checkGateway(of: cluster, $0) }
             }
+        }
+
+        private func checkGateway(of cluster: Cluster, _ machines: Machines) throws {
+            let (port, web) = (Ports.next(), Ports.next())
+            let addresses = [
+                "--master", "127.0.0.1:\(cluster.master.port)", "--mysql-listen", "127.0.0.1:\(port)", "--http-listen", "127.0.0.1:\(web)",
+            ]
+            try machines.start("gateway", [], ["--role", "gateway"] + addresses)
+            try waitUntil("the gateway serves") { (try? Driver(socket: nil, port: port).run("SELECT 1")) != nil }
+            func fetch(_ path: Substring) -> String? {
+                let result = Processes.shell("curl -sf --noproxy '*' -m 30 http://127.0.0.1:\(web)\(path)")
+                return result.code == 0 ? result.output : nil
+            }
+            for route in try golden("gateway-routes.txt") { #expect(fetch(route.split(separator: " ")[1]) != nil, "\(route)") }
+            let metrics = try #require(fetch("/metrics")).matches(of: /# TYPE (.*)/).map { String($0.1) }
+            #expect(Set(try golden("metrics-gateway.txt")).subtracting(metrics) == [])
         }
     }
 }

@@ -6,52 +6,36 @@ It opens the data directories of each release, and rolls clusters forward under 
 from __future__ import annotations
 
 import argparse
+import functools
 import os
 import re
 import shutil
 import signal
-import subprocess
-import tempfile
 import threading
 import urllib.request
 from pathlib import Path
 
 from ScriptHarness.checks import CheckError, exit_on_failure, require, wait
 from ScriptHarness.cluster import ROOT, Cluster, Node, cluster
+from ScriptHarness.processes import output
+from ScriptHarness.releases import LATEST, release_binary
 
 # Oldest first.
-RELEASES = ["92cd3bd", "0543cd3", "a461fd2"]
+RELEASES = ["92cd3bd", "0543cd3", "a461fd2", "e8fe27b"]
 # The releases that run in one cluster with this build, each with the newest protocol version that it speaks.
-PROTOCOLS = {"0543cd3": "1", "a461fd2": "2"}
-CACHE = Path(os.environ.get("XDG_CACHE_HOME", Path.home() / ".cache"), "ddbnode", "releases")
+PROTOCOLS = {"0543cd3": "1", "a461fd2": "2", "e8fe27b": "3"}
+CONFIGURATION = {"limits.statementMs": "30000", "database.options.innodb_log_buffer_size": "32M"}
 SETTINGS = {"database": {"options": {"innodb_buffer_pool_size": "64M", "innodb_log_file_size": "32M"}}}
 SCHEMA = ["CREATE DATABASE shop", "CREATE TABLE shop.t (id INT PRIMARY KEY)", "CREATE USER clerk@localhost IDENTIFIED BY 'secret'"]
 
 
-def release_binary(commit: str) -> str:
-    binary = CACHE / commit / "ddbnode"
-    if not binary.exists():
-        print(f"building {commit}; this takes a few minutes, once", flush=True)
-        archive = subprocess.run(["git", "-C", str(ROOT), "archive", commit], capture_output=True, check=False)
-        require(archive.returncode == 0, f"commit {commit} is not in this clone; run git fetch --unshallow")
-        with tempfile.TemporaryDirectory() as source:
-            subprocess.run(["tar", "-xC", source], input=archive.stdout, check=True)
-            command = ["swift", "build", "-debug-info-format", "none", "--static-swift-stdlib", "--product", "ddbnode"]
-            build = subprocess.run(command, cwd=source, capture_output=True, text=True, check=False)
-            require(build.returncode == 0, f"{commit} does not build: {(build.stdout + build.stderr)[-2000:]}")
-            binary.parent.mkdir(parents=True, exist_ok=True)
-            Path(shutil.copy(f"{source}/.build/debug/ddbnode", binary.with_suffix(".new"))).rename(binary)
-    return str(binary)
-
-
-def output(binary: str, *arguments: str) -> str:
-    result = subprocess.run([binary, *arguments], capture_output=True, text=True, timeout=300, stdin=subprocess.DEVNULL, check=False)
-    require(result.returncode == 0, f"{' '.join(arguments[:2])}: {(result.stdout + result.stderr).strip()[-400:]}")
-    return result.stdout
+def has_gateways(commit: str) -> bool:
+    """The same releases have the cluster's configuration and format 2 of the backup repository."""
+    return RELEASES.index(commit) >= RELEASES.index("e8fe27b")
 
 
 class Writer(threading.Thread):
-    """Inserts rows through every node in turn, and remembers which were acknowledged."""
+    """Inserts rows through every node and gateway in turn, and remembers which were acknowledged."""
 
     ROWS_MAX = 200_000
 
@@ -64,17 +48,21 @@ class Writer(threading.Thread):
         for row in range(self.ROWS_MAX):
             if self.stopping.wait(0.01):
                 return
-            node = self.nodes.nodes[row % len(self.nodes.nodes)]
+            targets = self.nodes.nodes + self.nodes.gateways
+            node, sql = targets[row % len(targets)], f"INSERT INTO shop.t VALUES ({row})"
             try:
-                node.run(f"INSERT INTO shop.t VALUES ({row})")
+                if node in self.nodes.gateways:
+                    node.run_by_driver(sql)
+                else:
+                    node.run(sql)
             except (CheckError, OSError):
                 continue
             self.acknowledged[row] = node
 
     def wait_for_writes(self) -> None:
-        """Waits until every node has taken another write."""
-        before = len(self.acknowledged)
-        wait("every node takes a write", lambda: set(list(self.acknowledged.values())[before:]) == set(self.nodes.nodes))
+        """Waits until every node and gateway has taken another write."""
+        before, targets = len(self.acknowledged), {*self.nodes.nodes, *self.nodes.gateways}
+        wait("every node and gateway takes a write", lambda: set(list(self.acknowledged.values())[before:]) == targets)
 
     def finish(self) -> None:
         self.stopping.set()
@@ -89,11 +77,16 @@ class Writer(threading.Thread):
             wait(f"node {node.number} has every acknowledged row", has_all)
 
 
-def found(nodes: Cluster, binary: str) -> Writer:
+def found(nodes: Cluster, commit: str) -> Writer:
+    binary = release_binary(commit)
     nodes.add(binary).run(*SCHEMA)
     nodes.add(binary)
     nodes.add(binary)
     nodes.wait_until_well()
+    if has_gateways(commit):
+        nodes.add_gateway(binary)
+        for key, value in CONFIGURATION.items():
+            output(binary, "config", "set", nodes.master().address, key, value)
     writer = Writer(nodes)
     writer.start()
     writer.wait_for_writes()
@@ -106,13 +99,24 @@ def replace(node: Node, binary: str) -> None:
     node.start().wait_until_serving()
 
 
+def require_setting(nodes: Cluster, key: str, value: str) -> None:
+    for node in nodes.nodes:
+
+        def has_value(node: Node = node) -> bool:
+            return [key, value] in [row[:2] for row in node.run(".config get")]
+
+        wait(f"node {node.number} has {key} {value}", has_value)
+
+
 def stop_all(commit: str, new: str) -> None:
     """This build opens the release's data directories, whether their nodes stopped or crashed."""
     with cluster(SETTINGS) as nodes:
-        writer = found(nodes, release_binary(commit))
+        writer = found(nodes, commit)
         nodes.nodes[2].stop(signal.SIGKILL)
         nodes.nodes[1].stop()
         nodes.nodes[0].stop()
+        for gateway in nodes.gateways:
+            gateway.stop(signal.SIGKILL)
         writer.finish()
         for node in nodes.nodes:
             node.binary = new
@@ -122,6 +126,15 @@ def stop_all(commit: str, new: str) -> None:
         writer.require_nothing_lost()
         require(all(node.run("SELECT 1 FROM mysql.user WHERE User = 'clerk'") for node in nodes.nodes), "an account is gone")
         nodes.verify(new)
+        if has_gateways(commit):
+            for key, value in CONFIGURATION.items():
+                require_setting(nodes, key, value)
+            # The gateway's configured node is down, so only its file leads it to the others.
+            nodes.nodes[0].stop()
+            gateway = nodes.gateways[0]
+            gateway.binary = new
+            gateway.start()
+            wait("the gateway serves", lambda: gateway.run_by_driver("SELECT 1") == "1")
         print(f"{commit}: its data directories open, with all {len(writer.acknowledged)} acknowledged rows", flush=True)
 
 
@@ -145,11 +158,7 @@ def serve_gateway_after_upgrade(commit: str, new: str) -> None:
     """A gateway tells its application that the cluster is too old, and serves once the cluster is upgraded."""
     with cluster(SETTINGS) as nodes:
         node = nodes.add(release_binary(commit))
-        gateway = Node(nodes.home, 2, new, None, {})
-        gateway.settings = {
-            "role": "gateway", "master": node.address, "data": str(gateway.data), "mysql": {"listen": f"127.0.0.1:{gateway.mysql_port}"},
-            "http": {"listen": "off"}, "failover": {"clientWaitMs": 1000}}
-        nodes.nodes.append(gateway.start())
+        gateway = nodes.add_gateway(new, failover={"clientWaitMs": 1000})
 
         def names_release() -> bool:
             try:
@@ -171,7 +180,7 @@ def restore_and_compare(nodes: Cluster, binary: str, repository: Path, acknowled
     """The old release's base backup and the archive that both releases wrote restore to every acknowledged row."""
     master = nodes.master()
     wait("the log is archived", lambda: (status := master.status())["backup.archived"] == status["applied"])
-    for node in nodes.nodes:
+    for node in nodes.gateways + nodes.nodes:
         node.stop()
     restored = Node(nodes.home, 4, binary, None, SETTINGS)
     del restored.settings["id"]
@@ -183,7 +192,7 @@ def restore_and_compare(nodes: Cluster, binary: str, repository: Path, acknowled
 
 def roll_forward(commit: str, new: str) -> None:
     """The two releases replicate, forward writes, elect and give snapshots, in both directions."""
-    old = release_binary(commit)
+    old, former_format = release_binary(commit), "2" if has_gateways(commit) else "1"
     with cluster(dict(SETTINGS)) as nodes:
         repository, secret = nodes.home / "repository", nodes.home / "secret"
         # The releases read this file differently.
@@ -192,7 +201,7 @@ def roll_forward(commit: str, new: str) -> None:
         nodes.settings["cluster"] = {"secretFile": str(secret)}
         if commit != "0543cd3":
             nodes.settings["backup"] = {"repository": str(repository)}
-        writer = found(nodes, old)
+        writer = found(nodes, commit)
         first, second, third = nodes.nodes
         if "backup" in nodes.settings:
             wait("the old release has a base backup", lambda: "base backup of" in output(old, "backup", "list", "--repository", str(repository)))
@@ -200,7 +209,7 @@ def roll_forward(commit: str, new: str) -> None:
         def settle() -> None:
             nodes.wait_until_well()
             writer.wait_for_writes()
-            for node in nodes.nodes:
+            for node in nodes.nodes + nodes.gateways:
                 sql = "BEGIN; INSERT INTO shop.a (id) VALUES (NULL); UPDATE shop.a SET v = id WHERE id = LAST_INSERT_ID(); COMMIT"
                 require(node.run_by_driver(f"{sql}; SELECT COUNT(*) FROM shop.a WHERE NOT v <=> id") == "0", f"node {node.number} lost an insert ID")
 
@@ -223,6 +232,11 @@ def roll_forward(commit: str, new: str) -> None:
         settle()
         require(first.status()["epoch"] == epoch, "the upgrade of a slave deposed the master")
         require(second.status()["protocol.cluster"] == PROTOCOLS[commit], "the cluster's protocol version rose too early")
+        if has_gateways(commit):
+            nodes.add_gateway(new)
+            for binary, node, value in ((old, second, "31000"), (new, first, "32000")):
+                output(binary, "config", "set", node.address, "limits.statementMs", value)
+                require_setting(nodes, "limits.statementMs", value)
         # Each of the two slaves gets its snapshot from the other one.
         rebuild(second)
         rebuild(third)
@@ -235,17 +249,70 @@ def roll_forward(commit: str, new: str) -> None:
         replace(third, new)
         settle()
         crash_master()
-        require("backup" not in nodes.settings or repository_format(repository) == "1", "the repository's format rose too early")
+        require("backup" not in nodes.settings or repository_format(repository) == former_format, "the repository's format rose too early")
         replace(first, new)
         settle()
         wait("the repository has format 2", lambda: "backup" not in nodes.settings or repository_format(repository) == "2")
         wait("all nodes use the new protocol", lambda: all(node.status()["protocol.cluster"] == node.status()["protocol"] for node in nodes.nodes))
+        # A gateway keeps the key that the former release has issued.
+        for gateway in nodes.gateways[:1]:
+            gateway.stop()
+            gateway.binary = new
+            gateway.start()
+            writer.wait_for_writes()
         writer.finish()
         writer.require_nothing_lost()
         nodes.verify(new)
         if "backup" in nodes.settings:
             restore_and_compare(nodes, new, repository, set(writer.acknowledged))
         print(f"{commit}: rolled forward, with all {len(writer.acknowledged)} acknowledged rows", flush=True)
+
+
+def replace_views(commit: str, new: str) -> None:
+    """The release's unit forbids chown, so its master logs the replacement of a view with an error, and its slave fails with one."""
+    with cluster(dict(SETTINGS)) as nodes:
+        repository = nodes.home / "repository"
+        nodes.settings["backup"] = {"repository": str(repository)}
+        nodes.may_chown = False
+        writer = found(nodes, commit)
+        first, second, third = nodes.nodes
+        wait("the old release has a base backup", lambda: "base backup of" in output(first.binary, "backup", "list", "--repository", repository))
+        first.run("CREATE VIEW shop.v AS SELECT 0")
+
+        def replace_view(number: int, error: str) -> None:
+            reply = ""
+            try:
+                nodes.master().run(f"CREATE OR REPLACE VIEW shop.v AS SELECT {number}")
+            except CheckError as failure:
+                reply = str(failure)
+            require(error in reply and bool(error) == bool(reply), f"replacement {number} has the reply {reply or 'OK'}")
+            for node in nodes.nodes:
+
+                def has_view(node: Node = node) -> bool:
+                    return node.run("SELECT * FROM shop.v") == [[str(number)]]
+
+                wait(f"node {node.number} has replacement {number}", has_view)
+            writer.wait_for_writes()
+
+        snapshots = [node.log.read_text().count("receiving a snapshot") for node in (second, third)]
+        # A rolling restart gives a node the new program in its former sandbox.
+        replace(third, new)
+        second.may_chown = True
+        replace(second, new)
+        replace_view(1, "ERR 35")
+        first.run(".switchover 2")
+        # The old slave stops at this statement, and rebuilds itself.
+        replace_view(2, "")
+        replace(first, new)
+        replace_view(3, "")
+        require(snapshots == [node.log.read_text().count("receiving a snapshot") for node in (second, third)], "a new node has rebuilt itself")
+        require("restart" in third.status()["health"], f"node 3 does not report its sandbox: {third.status()['health']}")
+        writer.finish()
+        writer.require_nothing_lost()
+        nodes.verify(new)
+        restore_and_compare(nodes, new, repository, set(writer.acknowledged))
+        require(nodes.nodes[-1].run("SELECT * FROM shop.v") == [["3"]], "the restored cluster has a former view")
+    print(f"{commit}: the views that it has replaced in its sandbox replicate and restore", flush=True)
 
 
 def record(commit: str) -> None:
@@ -261,9 +328,13 @@ def record(commit: str) -> None:
         target.mkdir(parents=True, exist_ok=True)
         (target / name).write_text("".join(f"{line}\n" for line in sorted(lines)))
 
+    def metrics(port: int) -> set[str]:
+        with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(f"http://127.0.0.1:{port}/metrics") as page:
+            return set(re.findall(r"(?m)^# TYPE (.*)", page.read().decode()))
+
     store("flags.txt", flags())
     with cluster(SETTINGS) as nodes:
-        found(nodes, binary).finish()
+        found(nodes, commit).finish()
         nodes.master().run(".switchover 2")
         nodes.master().run("INSERT INTO shop.t VALUES (-1)")
         nodes.wait_until_well()
@@ -272,11 +343,16 @@ def record(commit: str) -> None:
         store("commands.txt", {row[0].split()[0] for row in slave.run(".help") if row[0].startswith(".")})
         for role, node in (("master", master), ("slave", slave)):
             store(f"status-{role}.txt", {name for name in node.status() if not re.fullmatch(r"slave\.\d+|binlog\..*", name)})
-            with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(f"http://127.0.0.1:{node.port + 200}/metrics") as page:
-                store(f"metrics-{role}.txt", set(re.findall(r"(?m)^# TYPE (.*)", page.read().decode())))
+            store(f"metrics-{role}.txt", metrics(node.port + 200))
+        for gateway in nodes.gateways:
+            gateway.stop()
+            gateway.settings["http"] = {"listen": gateway.address}
+            gateway.start()
+            store("metrics-gateway.txt", wait("the gateway has metrics", functools.partial(metrics, gateway.port)))
+            shutil.copy(gateway.data / "gateway.members", target)
         slave.stop()
         shutil.copytree(slave.data / "journal", target / "data/journal", dirs_exist_ok=True)
-        for name in ("node.state", "members", "journal.mark"):
+        for name in ("node.state", "members", "journal.mark", *(["cluster.config"] if has_gateways(commit) else [])):
             shutil.copy(slave.data / name, target / "data")
 
 
@@ -284,17 +360,19 @@ def record(commit: str) -> None:
 def main() -> None:
     parser = argparse.ArgumentParser(prog="scripts/test/upgrade.sh", description=__doc__)
     parser.add_argument("--record", metavar="COMMIT", help="write the golden files of that commit instead")
+    parser.add_argument("releases", nargs="?", choices=["latest", "all"], default="all", help="the releases to test against; all by default")
     arguments = parser.parse_args()
     new = os.environ["DDBNODE"]
     if arguments.record:
         record(arguments.record)
         return
-    for commit in reversed(PROTOCOLS):
-        roll_forward(commit, new)
-        serve_gateway_after_upgrade(commit, new)
-    for commit in reversed(RELEASES):
+    for commit in [LATEST] if arguments.releases == "latest" else reversed(RELEASES):
+        if commit in PROTOCOLS:
+            roll_forward(commit, new)
+            (replace_views if has_gateways(commit) else serve_gateway_after_upgrade)(commit, new)
+        else:
+            meet_early_release(commit, new)
         stop_all(commit, new)
-    meet_early_release(RELEASES[0], new)
 
 
 if __name__ == "__main__":

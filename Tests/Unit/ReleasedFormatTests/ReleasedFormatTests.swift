@@ -1,3 +1,4 @@
+import ClusterConfig
 import ClusterModel
 import Consensus
 import DataDirectory
@@ -17,7 +18,9 @@ import Testing
 @Suite struct ReleasedFormatTests {
     private static let golden = URL(filePath: #filePath).deletingLastPathComponent().appending(path: "Golden")
 
-    /// Returns the lines of all releases.
+    private static let releases = ["0543cd3", "a461fd2", "e8fe27b"]
+
+    /// Returns the lines of the releases that have such a file.
     private func lines(_ name: String, of releases: [String] = ["0543cd3", "a461fd2"]) throws -> [[String]] {
         let text = try releases.map { try String(contentsOf: Self.golden.appending(path: "\($0)/\(name)"), encoding: .utf8) }.joined()
         return text.split(separator: "\n").map { $0.split(separator: " ").map(String.init) }
@@ -92,7 +95,7 @@ import Testing
     }
 
     @Test func `every peer request is understood and written the same way`() throws {
-        for line in try lines("requests.txt") {
+        for line in try lines("requests.txt", of: Self.releases) {
             let fields: [String?] = line.dropFirst().map { $0 == "NULL" ? nil : $0 == "EMPTY" ? "" : $0 }
             let written: [String?]? = line[0].hasSuffix("-reply") ? ElectionReply(fields)?.fields : PeerRequest(fields)?.fields
             #expect(written == fields, "\(line)")
@@ -114,11 +117,47 @@ import Testing
         #expect(Array(written.dropFirst(4)) == part)
     }
 
-    @Test func `every configuration key exists`() throws {
-        #expect(Set(try lines("keys.txt").map { $0[0] }).subtracting(SettingKey.all.map(\.path)) == [])
+    @Test func `the forwarded frames of e8fe27b are read and written as they were released`() throws {
+        for (name, frame) in try bytes("forwarded-frames.txt", of: ["e8fe27b"]) {
+            var written = [UInt8]()
+            let request = try #require(frame.withUnsafeBytes { ForwardedRequest($0) }, "\(name)")
+            request.encode(.frames, into: &written)
+            #expect(Array(written.dropFirst(4)) == frame, "\(name)")
+            #expect(name == "query" || "\(request)".hasPrefix(name), "\(name)")
+        }
+        for (name, frame) in try bytes("forwarded-replies.txt", of: ["e8fe27b"]) {
+            var (written, sequence) = ([UInt8](), UInt8(0))
+            frame.withUnsafeBytes {
+                let reply = ForwardedReply($0, .frames)
+                reply?.encode(.frames, sequence: &sequence, into: &written)
+                #expect(reply.map { "\($0)" }?.hasPrefix(name) == true, "\(name)")
+            }
+            #expect(Array(written.dropFirst(4)) == frame, "\(name)")
+        }
     }
 
-    @Test(arguments: [("0543cd3", "0-258-8", "0-258-9"), ("a461fd2", "0-258-7", "0-258-8")])
+    @Test func `every message of a gateway's link is understood and written the same way`() throws {
+        for line in try lines("gateway-messages.txt", of: ["e8fe27b"]) {
+            let payload = line.map { $0 == "EMPTY" ? [] : Array($0.utf8) }.flatMap { [UInt8($0.count)] + $0 }
+            var written = [UInt8]()
+            payload.withUnsafeBytes { GatewayMessage($0) }?.encode(into: &written)
+            #expect(Array(written.dropFirst(4)) == payload, "\(line)")
+        }
+    }
+
+    @Test func `the cluster's configuration opens whole`() throws {
+        let data = Self.golden.appending(path: "e8fe27b/data")
+        let configuration = try ConfigurationFile(in: data.path).read()
+        #expect(configuration["limits.statementMs"] == "30000" && configuration["database.options.innodb_log_buffer_size"] == "32M")
+        let stored = try String(contentsOf: data.appending(path: "cluster.config"), encoding: .utf8)
+        #expect(configuration.text == String(stored.drop { $0 != "\n" }.dropFirst()))
+    }
+
+    @Test func `every configuration key exists`() throws {
+        #expect(Set(try lines("keys.txt", of: Self.releases).map { $0[0] }).subtracting(SettingKey.all.map(\.path)) == [])
+    }
+
+    @Test(arguments: [("0543cd3", "0-258-8", "0-258-9"), ("a461fd2", "0-258-7", "0-258-8"), ("e8fe27b", "0-258-10", "0-258-11")])
     @LoopActor func `a slave's state, members and journal open whole`(release: String, start: String, end: String) throws {
         let data = Self.golden.appending(path: "\(release)/data")
         let copy = FileManager.default.temporaryDirectory.appending(path: "ddbnode-golden-\(UUID())")
