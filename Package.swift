@@ -3,19 +3,26 @@ import PackageDescription
 
 // The lists of imports below are the layer rules: ArchitectureTests fails on an import that is not listed here.
 
-/// scripts/test.sh makes warnings errors. A user's build, perhaps with a later compiler, does not.
-let strict = Context.environment["DDBNODE_STRICT"] == "1"
+/// These flags are here and not in a script, so that `swift build`, `swift test` and the scripts reuse each other's work.
+/// `DDBNODE_DEBUG_INFO=1` keeps what a debugger needs.
+let lean: [String] = Context.environment["DDBNODE_DEBUG_INFO"] == "1" ? [] : ["-Xfrontend", "-gnone", "-Xfrontend", "-disable-llvm-verify"]
 
-let settings: [SwiftSetting] =
-    [
-        .swiftLanguageMode(.v6),
-        .enableUpcomingFeature("ExistentialAny"),
-        .enableUpcomingFeature("InferIsolatedConformances"),
-        .enableUpcomingFeature("InternalImportsByDefault"),
-        .enableUpcomingFeature("MemberImportVisibility"),
-        // These checks cost 7 % of a statement's time in the node. Debug builds, which the tests run, keep them.
-        .unsafeFlags(["-enforce-exclusivity=unchecked"], .when(configuration: .release)),
-    ] + (strict ? [.treatAllWarnings(as: .error)] : [])
+/// One compiler process for a module takes half the time of one for every few files.
+let wholeModule: [String] = ["-whole-module-optimization", "-disable-batch-mode", "-no-emit-module-separately-wmo", "-num-threads", "2"]
+
+/// A change of one file recompiles only that file, which matters in a large module.
+let incremental: [SwiftSetting] = [
+    .swiftLanguageMode(.v6),
+    .enableUpcomingFeature("ExistentialAny"),
+    .enableUpcomingFeature("InferIsolatedConformances"),
+    .enableUpcomingFeature("InternalImportsByDefault"),
+    .enableUpcomingFeature("MemberImportVisibility"),
+    // These checks cost 7 % of a statement's time in the node. Debug builds, which the tests run, keep them.
+    .unsafeFlags(["-enforce-exclusivity=unchecked"] + lean, .when(configuration: .release)),
+    .unsafeFlags(lean + ["-index-ignore-system-modules"], .when(configuration: .debug)),
+]
+
+let settings: [SwiftSetting] = incremental + [.unsafeFlags(wholeModule, .when(configuration: .debug))]
 
 /// The simulator runs thousands of clusters in a test, which takes twenty times as long without the optimizer.
 let simulated = settings + [.unsafeFlags(["-O"], .when(configuration: .debug))]
@@ -51,9 +58,10 @@ func program(_ path: String, _ imports: [String], named: String? = nil) -> Targe
     .executableTarget(name: named ?? name(path), dependencies: dependencies(imports), path: path, swiftSettings: settings)
 }
 
-func tests(_ path: String, _ imports: [String], exclude: [String] = [], resources: [Resource]? = nil, runs: [String] = [], named: String? = nil)
-    -> Target
-{
+func tests(
+    _ path: String, _ imports: [String], exclude: [String] = [], resources: [Resource]? = nil, runs: [String] = [], named: String? = nil,
+    settings: [SwiftSetting] = settings
+) -> Target {
     .testTarget(
         name: named ?? name(path), dependencies: dependencies(imports + runs), path: path, exclude: exclude, resources: resources,
         swiftSettings: settings)
@@ -298,7 +306,7 @@ let testTargets: [Target] = [
             "CMariaDB", "ClusterHarness", "ClusterModel", "Consensus", "Digests", "MySQLProtocol", "Replication",
             "TextProtocol",
         ],
-        runs: ["ddbnode"], named: "ClusterTests"),
+        runs: ["ddbnode"], named: "ClusterTests", settings: incremental),
     tests(
         "Tests/Component/Cluster/MasterTests",
         [
@@ -350,7 +358,8 @@ let testTargets: [Target] = [
     tests("Tests/Unit/Control/ConsoleTests", ["ClusterModel", "Console", "TextProtocol"]),
     tests("Tests/Unit/Control/MaintenanceTests", ["AdminAPI", "ClusterModel", "Maintenance", "Telemetry"]),
     tests(
-        "Tests/Unit/Control/ProvisioningTests", ["AdminAPI", "ClusterModel", "JoinTokens", "NodeConfig", "Provisioning", "SystemIO", "TextProtocol"]),
+        "Tests/Unit/Control/ProvisioningTests",
+        ["AdminAPI", "AdminClient", "ClusterModel", "JoinTokens", "NodeConfig", "Provisioning", "SystemIO", "TextProtocol"]),
     tests("Tests/Unit/Control/TableChecksumsTests", ["ClusterModel", "TableChecksums"]),
     tests("Tests/Unit/Control/TelemetryTests", ["ClusterModel", "Consensus", "Telemetry"]),
     tests("Tests/Unit/MariaDB/ImportMachineTests", ["AdminAPI", "ClusterModel", "ImportMachine"]),
@@ -366,8 +375,8 @@ let testTargets: [Target] = [
     tests(
         "Tests/Unit/ReleasedFormatTests",
         [
-            "ClusterModel", "Consensus", "DataDirectory", "EventLoop", "MariaDBConnector", "NodeConfig", "PeerProtocol", "PeerTransport",
-            "Replication", "ReplicationLog", "TableChecksums", "Telemetry",
+            "ClusterConfig", "ClusterModel", "Consensus", "DataDirectory", "EventLoop", "MariaDBConnector", "NodeConfig", "PeerProtocol",
+            "PeerTransport", "Replication", "ReplicationLog", "TableChecksums", "Telemetry",
         ], exclude: ["Golden"]),
     tests("Tests/Unit/Sessions/MySQLFrontEndTests", ["ClusterModel", "MySQLFrontEnd", "MySQLProtocol", "TextProtocol"]),
     tests("Tests/Unit/Sessions/SessionMachineTests", ["ClusterModel", "Consensus", "MySQLProtocol", "SessionMachine", "StatementGate"]),
@@ -381,6 +390,10 @@ let testTargets: [Target] = [
     tests("Tests/Unit/Tools/ServerSuiteTests", ["SuiteCore", "TableChecksums"]),
 ]
 
+/// All test targets are linked into one program. `DDBNODE_TESTS` names those to keep, so that only they and their imports are built.
+let selected: [Substring] = Context.environment["DDBNODE_TESTS"]?.split(separator: " ") ?? []
+let selectedTests: [Target] = testTargets.filter { !$0.isTest || selected.isEmpty || selected.contains($0.name[...]) }
+
 let package = Package(
     name: "ddbnode",
     products: [.executable(name: "ddbnode", targets: ["ddbnode"])],
@@ -389,5 +402,5 @@ let package = Package(
         .package(url: "https://github.com/apple/swift-collections", from: "1.1.0"),
         .package(url: "https://github.com/apple/swift-log", from: "1.6.0"),
     ],
-    targets: product + tools + testTargets + (Context.environment["DDBNODE_FUZZ"] == "1" ? [fuzzer] : [])
+    targets: product + tools + selectedTests + (Context.environment["DDBNODE_FUZZ"] == "1" ? [fuzzer] : [])
 )

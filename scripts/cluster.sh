@@ -19,7 +19,7 @@ usage: scripts/cluster.sh <command>
 nodes: node1 (port \$DDB_PORT of the first start, default 7001), node2, node3 (the next two ports);
        or by what they are now: master, slave1, slave2
 data:  \$DDB_CLUSTER, default ./ddbnode-data/cluster
-binary: \$DDBNODE, default the release build
+binary: \$DDBNODE, default the newer of the quick start's build and the optimized one
 TEXT
 }
 
@@ -37,7 +37,9 @@ drivers() { echo "127.0.0.1:$((port + ${1#node} + 99))"; }
 pid_file() { echo "$home/$1.pid"; }
 
 find_binary() {
-    binary=${DDBNODE:-$root/.build/release/ddbnode}
+    binary=$root/.build/debug/ddbnode
+    [ ! "$root/.build/release/ddbnode" -nt "$binary" ] || binary=$root/.build/release/ddbnode
+    binary=${DDBNODE:-$binary}
     [ -x "$binary" ] || build_release
 }
 

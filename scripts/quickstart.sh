@@ -8,6 +8,7 @@ usage() {
 usage: scripts/quickstart.sh
 
 Installs what is missing, builds ddbnode, starts a cluster of three nodes on this machine, and shows it at work. It stays: scripts/cluster.sh looks after it.
+The build is not optimized, which halves its time. scripts/package.sh and scripts/install.sh make the optimized one.
 
   \$DDBNODE       a binary to use instead of building one
   \$DDB_PORT      the master's port, 7001 otherwise; the slaves have the next two, and drivers those 100 higher
@@ -21,8 +22,12 @@ case ${1:-} in
 esac
 
 install_packages
-if [ -n "${DDBNODE:-}" ]; then binary=$DDBNODE; else build_release; fi
-export DDBNODE=$binary
+if [ -z "${DDBNODE:-}" ]; then
+    say "building ddbnode without the optimizer; the first time takes a few minutes"
+    build_debug ddbnode
+    note="This build is not optimized, so do not measure it. scripts/package.sh and scripts/install.sh make the optimized one."
+fi
+export DDBNODE=${DDBNODE:-$root/.build/debug/ddbnode}
 "$root/scripts/cluster.sh" up
 
 # One request over the text protocol, shown with its reply.
@@ -60,3 +65,4 @@ The cluster runs; its master is $master now. Try next:
   scripts/cluster.sh kill master; scripts/cluster.sh status; scripts/cluster.sh up
   scripts/cluster.sh down                     stops it; scripts/cluster.sh destroy deletes its data, too
 TEXT
+[ -z "${note:-}" ] || printf '\n%s\n' "$note"

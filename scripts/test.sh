@@ -1,44 +1,47 @@
 #!/usr/bin/env bash
-# Installs what is missing, lints, builds and runs the tests: all tiers, or those named.
+# Installs what is missing, lints, builds and runs the tests: the default tiers, or those named.
 set -euo pipefail
 source "$(dirname "$0")/lib/common.sh"
 
-default_parts='generated:admin backup:manual backup:recovery-s3 backup:stores backup:tables migration:manual migration:compare migration:adopt'
+default_parts='backup:manual backup:stores migration:manual migration:adopt'
+# The unit and component suites that try thousands of generated inputs.
+exhaustive='Simulation|BrokenRule|Fuzz|HostilePackets|StandingDecision|WholeGroups|Archive|JournalDamage'
 
 usage() {
     cat <<TEXT
-usage: scripts/test.sh [--all] [--server 11.8] [--minutes N] [tier ...]
+usage: scripts/test.sh [--all] [--server 11.8] [tier ...]
        scripts/test.sh --only PATTERN
 
 The default tiers run every feature end to end at least once:
   lint        swift format, shellcheck, ruff and mypy
-  unit        Tests/Unit: state machines, parsers and golden files, without servers
-  component   Tests/Component: single modules on real sockets, disks and mariadbd processes
-  cluster     Tests/Cluster: whole clusters of real processes
-  faults      Tests/Faults, short: a cluster under faults, and a check of all that clients were told
+  unit        Tests/Unit: state machines, parsers and golden files, without servers; unit:MODULE builds and runs only that module's tests
+  component   Tests/Component: single modules on real sockets, disks and mariadbd processes; component:MODULE does the same
+  smoke       one test of Tests/Cluster for each feature, on whole clusters of real processes
   $default_parts
 
---all adds:
+--all adds these, of which .ci/run names a fixed selection:
+  exhaustive  the simulator's seeds, and the other unit and component suites that try thousands of generated inputs
+  cluster     the other tests of the suites that extend ClusterTier
+  long        the suites that extend LongTier: rare faults and limits; long:SUITE runs one
+  faults      Tests/Faults, short: a cluster under faults, and a check of all that clients were told
   generated   Tests/Generated, with fixed seeds: generated schemas and workloads, judged against stock servers; generated:ORACLE runs one oracle
-  long        the suites of Tests/Cluster that extend LongTier: rare faults and limits
   backup      backups to a directory and to MinIO, under faults, and restores; backup:PART runs one part
   migration   imports from MariaDB, Galera and MySQL, also under kills, and adoptions; migration:PART runs one part
+  upgrade     the data directories of released commits, and a rolling upgrade under writes; upgrade:latest takes only the latest release
+  rig         the package under systemd, with DNS names and a gateway, on MariaDB 10.11 and 11.8; rig:short is its short form; needs root
   suite       some of MariaDB's own test files on a cluster and on a plain server, which must answer alike
   drivers     some tests of Python's frameworks and of MariaDB's client library, through nodes and at a plain server
   capture     a check that nothing can be read in the traffic of a busy cluster; needs root
   benchmark   a benchmark that is too short for figures, in which no answer may be missing or wrong
-  upgrade     the data directories of released commits, and a rolling upgrade under writes
   options     a check that each common mariadbd option works on a cluster or is refused
-  11.8        the component, cluster and long tiers on MariaDB 11.8, in a Debian 13 root; needs root
-  release     the cluster and long tiers on the release binary
-  deployment  the package under systemd, the container's entry point, the Helm chart and the Spider example; needs root
-  gateway     WordPress and MediaWiki behind a gateway while machines are powered off, keepalived, a schema change, closed ports and a distant slave; needs root
+  11.8        the component tier and all cluster tests on MariaDB 11.8, in a Debian 13 root; needs root
+  release     all cluster tests on the release binary
+  deployment  the container's entry point, the Helm chart and the Spider example; needs root
   watching    Prometheus, a browser and HAProxy through a slave's lag and a failover
   fuzz        a minute for each parser of what comes from outside
 
-  --only PATTERN  runs the Swift tests whose suite or name matches, such as WitnessTests or 'retention keeps'
-  --server 11.8   runs the component tier and all cluster tests, or the tier that is named, on MariaDB 11.8
-  --minutes N     starts no cluster suite and no part after N minutes, and lists those that it leaves out
+  --only PATTERN  builds and runs only the Swift tests whose module, suite or name matches, such as WitnessTests or 'retention keeps'
+  --server 11.8   runs the component tier and all cluster tests, or the one of component and cluster that is named, on MariaDB 11.8
 
 The scripts in scripts/test/ run one tier with more options. Each has --help.
 TEXT
@@ -53,7 +56,7 @@ lint_scripts() {
         python3 -m venv $tools && $tools/bin/pip install --quiet --disable-pip-version-check 'ruff>=0.8,<1' 'mypy>=1.13,<3' ||
             fail "ruff and mypy could not be installed with pip"
     fi
-    shellcheck --external-sources "${shell[@]}"
+    shellcheck --external-sources "${shell[@]}" Tests/Support/debian13/*
     $tools/bin/ruff check --quiet --no-cache --line-length 150 --select E,F,W,I,B,UP "${python[@]}"
     $tools/bin/mypy --strict --no-error-summary --cache-dir $tools/cache "${python[@]}"
 }
@@ -68,14 +71,33 @@ lint() {
     systemd-analyze security --offline=true --threshold=20 scripts/systemd/ddbnode.service >/dev/null || fail "the service is not confined as it should be"
 }
 
-# No debugger looks at what is built here, and it is done sooner without what one needs.
-lean=(-debug-info-format none)
-
+# usage: build PRODUCT   A warning fails the tests, but not a user's build, which may have a later compiler.
 build() {
-    say "== build"
-    DDBNODE_STRICT=1 swift build "${lean[@]}" --build-tests 2>&1 | grep -vE '^\[[0-9]+/[0-9]+\]' || true
-    # Again for its exit code: the filter above has hidden it, and there is nothing left to build.
-    DDBNODE_STRICT=1 swift build "${lean[@]}" --build-tests >/dev/null
+    build_debug "$1"
+    ! grep -E -A 6 '^(/|macro expansion).*: warning: ' .build/build.log >&2 || fail "the compiler has warned"
+}
+
+# usage: test_targets DIRECTORY   Prints the names of the test targets below Tests/DIRECTORY.
+test_targets() { find "Tests/$1" -type d -name '*Tests' -printf '%f\n'; }
+
+# Prints the test targets whose name or source matches the pattern. If there are none, the pattern may still match the ID of any test.
+matching_targets() {
+    local directory
+    for directory in $(find Tests/Unit Tests/Component -type d -name '*Tests') Tests/Cluster; do
+        local name=${directory##*/}
+        name=${name%Tests}Tests
+        if [[ $name =~ $pattern ]] || grep -rhE --include='*.swift' '(struct|enum|class) \w+(Tests|Tier)|func `' "$directory" | grep -E -- "$pattern" >/dev/null; then
+            echo "$name"
+        fi
+    done
+}
+
+# The compiler gives way to the servers of the tests that already run.
+build_tests() {
+    say "== build-tests"
+    renice -n 19 -p $BASHPID >/dev/null
+    DDBNODE_TESTS=$(xargs <<<"$selection") build ddbnodePackageTests
+    test_program -- --list-tests >"$scratch/tests"
 }
 
 # Runs the test program. Its first arguments are a command that starts it, up to --.
@@ -86,27 +108,18 @@ test_program() {
     NO_COLOR=1 "${runner[@]}" "$root"/.build/debug/*PackageTests.xctest --testing-library swift-testing --no-parallel "$@"
 }
 
-# usage: run NAME FILTER [RUNNER...]   Runs the tests that match, one after another, and appends to the log of NAME.
+# usage: run NAME FILTER SKIPPED [RUNNER...]   Runs the tests that match FILTER and not SKIPPED, one after another, and appends to the log of NAME.
 run() {
-    local log=.build/test-$1.log filter=$2
-    shift 2
-    test_program "$@" -- --filter "$filter" 2>&1 | tee -a "$log" | grep --line-buffered -E '^(✔ Suite \w+Tests|✔ Test run|✘|➜)|error:'
+    local log=.build/test-$1.log filter=$2 skipped=${3:-^$}
+    shift 3
+    test_program "$@" -- --filter "$filter" --skip "$skipped" 2>&1 | tee -a "$log" | grep --line-buffered -E '^(✔ Suite \w+Tests|✔ Test run|✘|➜)|error:'
 }
 
-# usage: targets NAME DIRECTORY [RUNNER...]   Runs the test targets under Tests/DIRECTORY.
+# usage: targets NAME FILTER SKIPPED [RUNNER...]
 targets() {
     say "== $1"
-    local names
-    names=$(find "Tests/$2" -type d -name '*Tests' -printf '%f\n' | paste -sd'|')
-    run "$1" "^($names)\\." "${@:3}" || fail "tier $1 failed; all it printed is in .build/test-$1.log"
-}
-
-# The status of a part that has left out some of its tests, and so has neither passed nor failed.
-incomplete=78
-
-# Whether there is time to start something. If not, its name is noted.
-has_time_for() {
-    [ -z "$minutes" ] || [ $SECONDS -lt $((minutes * 60)) ] || { say "$1" >>"$scratch/left-out"; return 1; }
+    share_databases "$1"
+    run "$@" || fail "tier $1 failed; all it printed is in .build/test-$1.log"
 }
 
 # Lets nodes copy their first database files, which are made once for each server version.
@@ -115,37 +128,40 @@ share_databases() {
     mkdir -p "$DDBNODE_DATABASES"
 }
 
-# usage: suites NAME-NUMBER 'TYPE...' [RUNNER...]   Runs the cluster suites that extend one of the types. All workers of one NAME share them.
-suites() {
+smoke_filters() { sed -nE 's/^(\w+) \| (.*) \| .*/^ClusterTests.ClusterTier\/\1\/.\2/p' scripts/test/smoke.txt; }
+
+# usage: suite_filters PATTERN SKIPPED   Prints a filter for each cluster suite that matches, and has a test that is not skipped.
+suite_filters() { grep -E "^ClusterTests.$1" "$scratch/tests" | grep -vE "${2:-^$}" | cut -d/ -f1,2 | sort -u | sed 's/.*/^&\//'; }
+
+# usage: worker NAME-NUMBER FILTERS SKIPPED [RUNNER...]   Runs a test program for each line of FILTERS that no other worker of NAME has taken.
+worker() {
     say "== $1"
-    local name=$1 types=$2 all type suite status=0
+    local name=$1 filters=$2 number=0 filter status=0
     shift 2
     share_databases "${name%-*}"
-    all=$(test_program -- --list-tests | cut -d/ -f1,2 | sort -u)
-    for type in $types; do
-        grep -qF "ClusterTests.$type/" <<<"$all" || fail "no suite extends $type"
-        while read -r suite <&3; do
-            mkdir "$scratch/taken-${name%-*}-${suite#*/}" 2>/dev/null && has_time_for "${suite#*/}" || continue
-            run "$name" "^$suite/" "$@" | { grep -v '^✔ Test run' || true; } || status=1
-        done 3< <(grep -F "ClusterTests.$type/" <<<"$all")
-    done
+    while read -r filter <&3; do
+        mkdir "$scratch/taken-${name%-*}-$((++number))" 2>/dev/null || continue
+        grep -qE -- "${filter:-^$}" "$scratch/tests" || fail "no test of tier ${name%-*} matches $filter"
+        run "$name" "$filter" "$@" | { grep -v '^✔ Test run' || true; } || status=1
+    done 3<<<"$filters"
     [ $status -eq 0 ] || fail "tier $name failed; all it printed is in .build/test-$name.log"
-    [ ! -s "$scratch/left-out" ] || return $incomplete
 }
 
 only() {
     share_databases only
-    [ "$(test_program -- --list-tests | grep -cE -- "$pattern")" -gt 0 ] || fail "no test matches $pattern"
-    run only "$pattern" || fail "a test failed; all it printed is in .build/test-only.log"
+    grep -qE -- "$pattern" "$scratch/tests" || fail "no test matches $pattern"
+    run only "$pattern" '' || fail "a test failed; all it printed is in .build/test-only.log"
 }
 
 # usage: report TIER[:PART] LINES   Runs a script that prints a report, and shows its last lines.
 report() {
     say "== $1"
-    local words
+    local words status=0
     IFS=: read -r -a words <<<"$1"
-    DDBNODE=$root/.build/debug/ddbnode "scripts/test/${1%:*}.sh" "${words[@]:1}" >".build/test-$1.log" || fail "tier $1 failed; its report is in .build/test-$1.log"
+    DDBNODE=$root/.build/debug/ddbnode "scripts/test/${1%:*}.sh" "${words[@]:1}" >".build/test-$1.log" 2>&1 || status=$?
+    [ $status -eq 0 ] || [ $status -eq 77 ] || fail "tier $1 failed; its report is in .build/test-$1.log"
     tail -n "$2" ".build/test-$1.log"
+    return $status
 }
 
 # The program as the other tiers test it; what it measures does not matter here.
@@ -174,7 +190,7 @@ suite() {
 # Those that need no other language's tools.
 drivers() {
     say "== drivers"
-    DDBNODE=$root/.build/debug/ddbnode scripts/test/compatibility.sh --short sqlalchemy django client >.build/test-drivers.log ||
+    DDBNODE=$root/.build/debug/ddbnode scripts/test/compatibility.sh --short sqlalchemy django client oracle >.build/test-drivers.log ||
         fail "drivers find nodes and a plain server different; what was found is in .build/test-drivers.log"
     tail -n 6 .build/test-drivers.log
 }
@@ -190,21 +206,28 @@ watching() {
 }
 
 part() {
+    local smoke slow="\\.($exhaustive)Tests/"
+    smoke=$(smoke_filters | paste -sd'|')
     case $1 in
-        cluster-?) suites "$1" ClusterTier env -u DDBNODE ;;
-        long-?) suites "$1" LongTier env -u DDBNODE ;;
-        release-?) suites "$1" 'ClusterTier LongTier' env DDBNODE="$binary" ;;
-        11.8-cluster-?) suites "$1" 'ClusterTier LongTier' scripts/test/debian13.sh env -u DDBNODE ;;
-        11.8-component) targets "$1" Component scripts/test/debian13.sh ;;
-        unit) targets unit Unit ;;
-        component) targets component Component ;;
-        upgrade) report upgrade 4 ;;
-        backup | migration | gateway) say "== $1"; DDBNODE=$root/.build/debug/ddbnode "scripts/test/$1.sh" ;;
-        backup:* | migration:*) DDBNODE=$root/.build/debug/ddbnode "scripts/test/${1%:*}.sh" "${1#*:}" ;;
+        smoke-?) worker "$1" "$(smoke_filters)" '' env -u DDBNODE ;;
+        cluster-?) worker "$1" "$(suite_filters ClusterTier/ "$smoke")" "$smoke" env -u DDBNODE ;;
+        long-?) worker "$1" "$(suite_filters "LongTier/($long_suites)/" '')" '' env -u DDBNODE ;;
+        release-?) worker "$1" "$(suite_filters '' '')" '' env DDBNODE="$binary" ;;
+        11.8-cluster-?) worker "$1" "$(suite_filters '' '')" '' scripts/test/debian13.sh env -u DDBNODE ;;
+        11.8-component) targets "$1" "^($(test_targets Component | paste -sd'|'))\\." '' scripts/test/debian13.sh ;;
+        unit | component) targets "$1" "^($(test_targets "${1^}" | paste -sd'|'))\\." "$slow" ;;
+        unit:* | component:*) targets "$1" "^${1#*:}Tests\\." "$slow" ;;
+        exhaustive) targets "$1" "$slow" '' ;;
+        upgrade | upgrade:*) report "$1" 4 ;;
+        backup | migration) say "== $1"; DDBNODE=$root/.build/debug/ddbnode "scripts/test/$1.sh" ;;
+        backup:* | migration:*) report "$1" 1 ;;
         deployment) say "== deployment"; scripts/test/deployment.sh ;;
+        rig) say "== rig"; scripts/test/rig.sh --long; scripts/test/rig.sh --long --server 11.8 ;;
+        rig:short) say "== $1"; scripts/test/rig.sh ;;
         generated | generated:*) report "$1" 6 ;;
         options) report options 1 ;;
         fuzz) say "== fuzz"; scripts/test/fuzz.sh --jobs $((3 * $(nproc))) ;;
+        build-tests) build_tests ;;
         *) "$1" ;;
     esac
 }
@@ -219,14 +242,13 @@ begin() {
 leave_running() {
     local pid status
     while [ ${#running[@]} -gt "$1" ]; do
-        sleep 0.5
+        sleep 0.2
         for pid in "${!running[@]}"; do
             ! kill -0 "$pid" 2>/dev/null || continue
             status=0
             wait "$pid" || status=$?
             case $status in
                 0) passed+=("${running[$pid]}"); say "== ${running[$pid]} has passed, $SECONDS s from the start" ;;
-                "$incomplete") ;;
                 77) skipped+=("${running[$pid]}") ;;
                 *) failed+=("${running[$pid]}") ;;
             esac
@@ -255,18 +277,25 @@ in_memory() {
 }
 
 cd "$root"
-default='lint unit component cluster faults'
-all="$default generated long suite drivers capture benchmark upgrade options 11.8 release backup migration deployment gateway watching fuzz"
+default="lint unit component smoke $default_parts"
+all='lint unit component smoke exhaustive cluster long faults generated backup migration upgrade rig suite drivers capture benchmark options 11.8 release'
+all+=' deployment watching fuzz'
 misused() { printf 'test.sh: %s\n\n' "$1" >&2; usage >&2; exit 2; }
-tiers= server= minutes= pattern=
+tiers= server= pattern= long_suites=
 while [ $# -gt 0 ]; do
     case $1 in
         -h | --help) usage; exit 0 ;;
         --all) tiers+=" $all" ;;
         --server) [ "${2:-}" = 11.8 ] || misused "--server takes 11.8; without it, the tests use the installed server"; server=11.8-; shift ;;
-        --minutes) [[ ${2:-} =~ ^(0|[1-9][0-9]*)$ ]] || misused "--minutes takes a number"; minutes=$2; shift ;;
         --only) [ -n "${2:-}" ] || misused "--only takes a pattern"; tiers+=" only" pattern=$2; shift ;;
-        backup:?* | migration:?* | generated:?*) tiers+=" $1" ;;
+        unit:?* | component:?*)
+            tier=${1%:*} module=${1#*:}
+            test_targets "${tier^}" | grep -xF "${module%Tests}Tests" >/dev/null || misused "Tests/${tier^} has no tests of a module $module"
+            tiers+=" $tier:${module%Tests}" ;;
+        long:?*)
+            grep -rlx 'extension LongTier {' Tests/Cluster | grep -F "/${1#*:}.swift" >/dev/null || misused "no suite ${1#*:} extends LongTier"
+            tiers+=" long:" long_suites+=${long_suites:+|}${1#*:} ;;
+        backup:?* | migration:?* | generated:?* | upgrade:latest | rig:short) tiers+=" $1" ;;
         *) [[ " $all " == *" $1 "* ]] || misused "there is no tier $1"; tiers+=" $1" ;;
     esac
     shift
@@ -274,22 +303,37 @@ done
 if [ -n "$server" ]; then
     for tier in ${tiers:=component cluster}; do [[ $tier == component || $tier == cluster ]] || misused "--server applies to component and cluster"; done
 fi
-tiers=${tiers:-$default $default_parts}
+tiers=${tiers:-$default}
 wants() { [[ " $tiers " == *" $1 "* ]]; }
-# The workers of the cluster suites come last, because they fill whatever time the others leave.
-parts=()
-for name in $tiers; do [[ $name != generated:* ]] || parts+=("$name"); done
-for name in generated faults upgrade options drivers suite benchmark capture unit only; do ! wants $name || parts+=("$name"); done
-if wants component; then parts+=("$server"component); fi
-if wants cluster; then parts+=("$server"cluster-{1,2,3}); fi
-if wants long; then parts+=(long-{1,2,3}); fi
-if wants 11.8; then parts+=(11.8-component 11.8-cluster-{1,2,3}); fi
-if wants release; then parts+=(release-{1,2,3}); fi
+if wants long; then long_suites='\w+'; fi
+# The scripts need only the program, so the first of them run while the tests are compiled. The workers fill whatever time the others leave.
+scripted=() compiled=() alone=() selection=
+for name in $tiers; do
+    case $name in
+        lint | smoke | cluster | long | long: | 11.8 | release) ;;
+        unit | component | exhaustive | unit:* | component:* | only) compiled+=("$server$name") ;;
+        # These measure times or use all cores.
+        backup | migration | backup:faults* | backup:speed | backup:stores-* | migration:faults | deployment | rig* | watching | fuzz) alone+=("$name") ;;
+        *) scripted+=("$name") ;;
+    esac
+    case $name in
+        unit | component) selection+=" $(test_targets "${name^}")" ;;
+        unit:* | component:*) selection+=" ${name#*:}Tests" ;;
+        smoke | cluster | long | long: | release) selection+=" ClusterTests" ;;
+        only) selection+=" $(matching_targets | grep . || echo all)" ;;
+        exhaustive | 11.8) selection+=" all" ;;
+    esac
+done
+if wants smoke; then compiled=(smoke-1 "${compiled[@]}" smoke-{2,3}); fi
+if wants cluster; then compiled+=("$server"cluster-{1,2,3}); fi
+if [ -n "$long_suites" ]; then compiled+=(long-{1,2,3}); fi
+if wants 11.8; then compiled+=(11.8-component 11.8-cluster-{1,2,3}); fi
+if wants release; then compiled+=(release-{1,2,3}); fi
 # Consoles are tested in a terminal, and systemd says what it thinks of the service.
 packages+=(python3 tmux systemd procps curl tzdata)
 if wants lint; then packages+=(shellcheck python3-venv); fi
 # Before any server runs: these bring MariaDB's service, which is not to be set up beside them.
-if wants cluster || wants long || wants only || wants release || wants options; then packages+=(mariadb-server); fi
+if [[ $selection =~ ClusterTests|\ all ]] || wants options; then packages+=(mariadb-server); fi
 if wants suite || wants drivers; then packages+=(mariadb-test mariadb-test-data); fi
 install_packages
 need_swift
@@ -297,22 +341,34 @@ in_memory
 declare -A running=()
 passed=() failed=() skipped=() scratch=$(mktemp -d)
 trap 'end_children $$; rm -rf "$scratch"' EXIT
-if wants lint; then lint; passed+=(lint); fi
-if [ ${#parts[@]} -gt 0 ] || [[ $tiers =~ watching|migration|backup ]]; then build; fi
+# The linter runs while the build fetches and plans.
+if wants lint; then mkdir -p .build; begin lint; fi
+if [ ${#scripted[@]} -gt 0 ] || [[ ${alone[*]} =~ watching|migration|backup || $selection =~ ClusterTests|\ all ]]; then say "== build"; build ddbnode; fi
+if wants faults; then build campaign; fi
+if wants suite; then build suite; fi
+if wants benchmark; then build loadgen; fi
 if wants release; then build_release; fi
 if wants 11.8 || [ -n "$server" ]; then scripts/test/debian13.sh mariadbd --version; fi
 # In the time that the others leave; what goes wrong is told when it is its turn.
 if wants fuzz; then chrt --idle 0 scripts/test/fuzz.sh --build >/dev/null 2>&1 & fi
-# They wait for timeouts much of the time.
-for name in "${parts[@]}"; do
+if [ -n "$selection" ]; then
+    [[ " $selection " != *" all "* ]] || selection=
+    begin build-tests
+fi
+# Three parts run at a time, because they wait for timeouts much of the time.
+for name in "${scripted[@]}"; do
     leave_running 2
-    if [[ $name != generated:* ]] || has_time_for "$name"; then begin "$name"; fi
+    begin "$name"
+done
+while [[ " ${running[*]} " == *" build-tests "* ]]; do leave_running $((${#running[@]} - 1)); done
+[[ " ${failed[*]} " != *" build-tests "* ]] || fail "the tests were not built"
+for name in "${compiled[@]}"; do
+    leave_running 2
+    begin "$name"
 done
 leave_running 0
 wait
-# These run alone, because they measure times or use all cores.
-for name in $tiers; do
-    [[ $name =~ ^(backup|migration|deployment|gateway|watching|fuzz) ]] && has_time_for "$name" || continue
+for name in "${alone[@]}"; do
     begin "$name"
     leave_running 0
 done
@@ -327,4 +383,3 @@ done
 [ ${#failed[@]} -eq 0 ] || fail "failed: ${failed[*]}"
 say "== passed: ${passed[*]:-nothing}"
 [ ${#skipped[@]} -eq 0 ] || say "== skipped, because this machine cannot run them: ${skipped[*]}"
-[ ! -s "$scratch/left-out" ] || say "== left out after $minutes minutes: $(paste -sd' ' "$scratch/left-out")"

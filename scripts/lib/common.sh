@@ -45,6 +45,18 @@ build_release() {
     binary=$(cd "$root" && swift build -c release --static-swift-stdlib --product ddbnode --show-bin-path)/ddbnode
 }
 
+# usage: build_debug PRODUCT   Builds without the optimizer, which is what the tests run. The compiler's output is in .build/build.log.
+build_debug() {
+    need_swift
+    mkdir -p "$root/.build"
+    (cd "$root" && swift build --product "$1" >.build/build.log 2>&1) || {
+        grep -vE '^\[[0-9]+/[0-9]+\]' "$root/.build/build.log" | tail -n 200 >&2
+        fail "the build failed"
+    }
+    # The compiler reports a warning again only if it compiles that file again.
+    sed -nE 's/^(\/[^:]*\.swift):[0-9:]+ warning: .*/\1/p' "$root/.build/build.log" | xargs -r -d '\n' touch -c
+}
+
 # Builds the release binary, unless $DDBNODE names one.
 need_binary() {
     install_packages

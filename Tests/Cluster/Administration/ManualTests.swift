@@ -11,9 +11,8 @@ extension ClusterTier {
         private func blocks(_ language: String) -> [(page: String, number: Int, text: String)] {
             Self.pages.flatMap { page in
                 let parts = (Files.text("\(repositoryRoot)/\(page)") ?? "").split(separator: "```", omittingEmptySubsequences: false)
-                return stride(from: 1, to: parts.count, by: 2).map { parts[$0] }.filter { $0.hasPrefix(language + "\n") }.enumerated().map {
-                    (page, $0 + 1, String($1.dropFirst(language.count + 1)))
-                }
+                let fenced: [Substring] = stride(from: 1, to: parts.count, by: 2).map { parts[$0] }.filter { $0.hasPrefix("\(language)\n") }
+                return zip(1..., fenced).map { (page, $0, String($1.dropFirst(language.count + 1))) }
             }
         }
 

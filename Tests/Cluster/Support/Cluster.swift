@@ -146,7 +146,15 @@ enum DatabaseTemplate {
         try #require(ended.code == 0, "\(ended.output)")
     }
 
+    /// The test programs of one run share a template in `$DDBNODE_DATABASES`.
     private static func make() throws -> String {
+        guard let shared = getenv("DDBNODE_DATABASES").map({ String(cString: $0) + "/template" }) else { return try makeOwn() }
+        if access(shared, F_OK) == 0 { return shared }
+        let own = try makeOwn()
+        return rename(own, shared) == 0 ? shared : own
+    }
+
+    private static func makeOwn() throws -> String {
         let cluster = try Cluster()
         let node = try NodeProcess(
             name: "template", port: Ports.next(), in: cluster.root, role: "master", master: nil,

@@ -3,7 +3,9 @@
 # shellcheck source=Tests/EndToEnd/Deployment/support.sh
 source "$(dirname "${BASH_SOURCE[0]}")/../Deployment/support.sh"
 
-port=$((10000 + RANDOM % 20 * 300 + RANDOM % 9 * 10))
+# The lock keeps a test that runs beside this one from choosing the same ports.
+mkdir -p "$root/.build/ports"
+until port=$((10000 + RANDOM % 20 * 300 + RANDOM % 9 * 10)) && exec 8>"$root/.build/ports/$port" && flock --nonblock 8; do :; done
 source_port=$((port + 5))
 declare -A pids=()
 # shellcheck disable=SC2016
