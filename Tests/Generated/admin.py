@@ -97,7 +97,7 @@ def change_master(bed: Testbed, phase: str) -> None:
     if phase == "after a switchover":
         master.run(".switchover")
     elif phase == "after a kill":
-        bed.kill(master)
+        master.power_off()
         bed.master()
         bed.revive(master)
     bed.cluster.wait_until_well()

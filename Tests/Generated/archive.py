@@ -143,7 +143,7 @@ class Run:
         """The master dies with transactions that it has not archived."""
         master = self.bed.master()
         self.work(1)
-        self.bed.kill(master)
+        master.power_off()
         master.start().wait_until_serving()
 
     def switch_over(self) -> None:
@@ -181,7 +181,7 @@ class Run:
         wait("retention deletes a base backup", lambda: self.store.counts["deleted manifests"], 2 * PATIENCE_SECONDS)
         self.take_checkpoint()
         for node in self.bed.nodes:
-            self.bed.kill(node)
+            node.power_off()
         cutoff = time.time() - KEEP_SECONDS
         for point in self.checkpoints:
             if point.second >= cutoff:

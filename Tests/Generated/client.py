@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 import contextlib
+import hashlib
 import socket
 import struct
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from ScriptHarness.checks import require
+from ScriptHarness.checks import CheckError, require
 
 Address = tuple[str, int] | Path
 Value = int | str | None
@@ -98,18 +99,36 @@ def encode_parameters(values: Sequence[Value]) -> bytes:
     return nulls.to_bytes((len(values) + 7) // 8, "little") + b"\1" + types + data if values else b""
 
 
-class Client:
-    """One session of an account that needs no password."""
+def scramble(password: str, salt: bytes) -> bytes:
+    """The response of mysql_native_password."""
+    once = hashlib.sha1(password.encode()).digest()
+    mask = hashlib.sha1(salt[:20] + hashlib.sha1(once).digest()).digest()
+    return bytes(left ^ right for left, right in zip(once, mask, strict=True)) if password else b""
 
-    def __init__(self, address: Address, database: str = "", seconds: float = 120, user: str = "root") -> None:
+
+def encoded(name: str | bytes) -> bytes:
+    return name if isinstance(name, bytes) else name.encode()
+
+
+class LoginError(CheckError):
+    def __init__(self, reply: Reply) -> None:
+        super().__init__(f"the login failed: {reply}")
+        self.number = reply.error
+
+
+class Client:
+    """One session."""
+
+    def __init__(self, address: Address, database: str | bytes = "", seconds: float = 120, user: str | bytes = "root", password: str = "",
+                 collation: int = UTF8MB4_GENERAL_CI) -> None:
         self.socket = socket.socket(socket.AF_UNIX if isinstance(address, Path) else socket.AF_INET)
         self.socket.settimeout(seconds)
         self.input = self.socket.makefile("rb")
-        self.sequence = 0
+        self.sequence, self.salt = 0, b""
         self.handles: dict[str, int] = {}
         try:
             self.socket.connect(str(address) if isinstance(address, Path) else address)
-            self.log_in(user, database)
+            self.log_in(user, password, database, collation)
         except Exception:
             self.close()
             raise
@@ -161,14 +180,29 @@ class Client:
             return reply
         return self.request(struct.pack("<BIBI", 0x17, self.handles[sql], 0, 1) + encode_parameters(parameters), is_binary=True)
 
-    def log_in(self, user: str, database: str) -> None:
-        packet = self.receive()
-        if packet[0] != 255:
-            header = struct.pack("<IIB23x", CAPABILITIES, 1 << 24, UTF8MB4_GENERAL_CI)
-            self.send(header + f"{user}\0\0{database}\0mysql_native_password\0".encode(), self.sequence)
-            while (packet := self.receive())[0] == 254:
-                self.send(b"", self.sequence)
-        require(packet[0] == 0, f"the login failed: {self.error(packet)}")
+    def log_in(self, user: str | bytes, password: str, database: str | bytes, collation: int) -> None:
+        greeting = self.receive()
+        if greeting[0] == 255:
+            raise LoginError(self.error(greeting))
+        rest = greeting[greeting.index(b"\0", 1) + 5:]
+        self.salt = rest[:8] + rest[27:39]
+        header = struct.pack("<IIB23x", CAPABILITIES, 1 << 24, collation)
+        self.authenticate(header + self.credentials(user, password, database), password, self.sequence)
+
+    def change_user(self, user: str | bytes, password: str, database: str | bytes, collation: int) -> None:
+        self.authenticate(b"\x11" + self.credentials(user, password, database) + struct.pack("<H", collation), password, 0)
+
+    def credentials(self, user: str | bytes, password: str, database: str | bytes) -> bytes:
+        response = scramble(password, self.salt)
+        return encoded(user) + bytes([0, len(response)]) + response + encoded(database) + b"\0"
+
+    def authenticate(self, request: bytes, password: str, sequence: int) -> None:
+        self.send(request + b"mysql_native_password\0", sequence)
+        while (packet := self.receive())[0] == 254:
+            self.salt = packet.partition(b"\0")[2]
+            self.send(scramble(password, self.salt), self.sequence)
+        if packet[0] != 0:
+            raise LoginError(self.error(packet))
 
     def send(self, payload: bytes, sequence: int) -> None:
         self.socket.sendall(len(payload).to_bytes(3, "little") + bytes([sequence % 256]) + payload)

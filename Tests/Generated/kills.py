@@ -70,7 +70,7 @@ def kill_once(bed: Testbed, kill: int) -> tuple[list[Customer], float]:
         futures = [pool.submit(customer.run, is_over) for customer in customers]
         try:
             wait("each client commits", lambda: all(len(customer.spans) > 3 for customer in customers), PATIENCE_SECONDS, 0.01)
-            bed.kill(master)
+            master.power_off()
             killed = time.monotonic()
             bed.master()
         finally:

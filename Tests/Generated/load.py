@@ -2,9 +2,11 @@
 
 Runs generated workloads beside the fault campaign's clients, through the socket NODE_HOME/sql of each node. The load begins once
 "ready" is printed. On SIGTERM it ends, and the tables of the databases in NODE_HOME/data are compared. A difference gives exit code 1.
+The sessions log in as app, with the password in APP_PASSWORD if that is set.
 """
 
 import contextlib
+import os
 import signal
 import sys
 import threading
@@ -31,7 +33,7 @@ BLOCKS_PER_CONNECTION = 50
 
 
 def connect(home: Path, database: str = "") -> Client:
-    return Client(home / "sql", database, seconds=20, user="app")
+    return Client(home / "sql", database, seconds=20, user="app", password=os.environ.get("APP_PASSWORD", ""))
 
 
 def create_schema(home: Path, database: str, dice: Random) -> Schema:

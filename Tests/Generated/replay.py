@@ -119,7 +119,7 @@ class Change:
         if self.kind == "switchover":
             self.old_master.run(f".switchover {self.slaves[0].number}")
         else:
-            self.bed.kill(self.old_master)
+            self.old_master.power_off()
         return self.bed.master()
 
     def route(self, node: Node, master: Node) -> str:
@@ -160,28 +160,32 @@ class Change:
                 f"with {racing} running during the change")
 
 
-def run(binary: str, seed: int) -> str:
+def check(bed: Testbed, seed: int) -> str:
     dice = Random(f"replay {seed}")
     scripts = [generate(dice, number) for number in range(SCRIPTS + BUNDLED_SCRIPTS)]
     results, failures, excused = [], [], []
-    with testbed(binary) as bed:
-        kill = None
-        for kind in ("kill", "switchover"):
-            change = Change(bed, scripts, seed, kind)
-            if kill:
-                change.learn_from(kill)
-            change.run()
-            try:
-                results.append(change.judge())
-            except CheckError as error:
-                failures.append(str(error))
-            except ServerCrashError:
-                require(not failures, "\n".join(failures))
-                raise
-            if change.excuses_rebuild():
-                excused.append(change.old_master)
-                results.append("an interrupted XA transaction made the old master rebuild itself")
-            kill = change
-        require(not failures, "\n".join(failures))
-        bed.require_no_rebuild(excused)
+    kill = None
+    for kind in ("kill", "switchover"):
+        change = Change(bed, scripts, seed, kind)
+        if kill:
+            change.learn_from(kill)
+        change.run()
+        try:
+            results.append(change.judge())
+        except CheckError as error:
+            failures.append(str(error))
+        except ServerCrashError:
+            require(not failures, "\n".join(failures))
+            raise
+        if change.excuses_rebuild():
+            excused.append(change.old_master)
+            results.append("an interrupted XA transaction made the old master rebuild itself")
+        kill = change
+    require(not failures, "\n".join(failures))
+    bed.require_no_rebuild(excused)
     return "; ".join(results)
+
+
+def run(binary: str, seed: int) -> str:
+    with testbed(binary) as bed:
+        return check(bed, seed)

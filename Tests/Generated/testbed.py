@@ -2,7 +2,6 @@
 
 import contextlib
 import getpass
-import os
 import signal
 import time
 from collections.abc import Collection, Iterator, Sequence
@@ -38,7 +37,7 @@ class ServerCrashError(Exception):
 
 def connect(node: Node, database: str = "") -> Client:
     """A driver's session on the node."""
-    return Client((node.host, node.mysql_port), database, user="app")
+    return Client((node.host, node.mysql_port), database, user=node.account[0], password=node.account[1])
 
 
 def database_socket(node: Node) -> Path:
@@ -90,7 +89,7 @@ def has_mark(socket: Path, mark: int) -> bool:
 class Testbed:
     def __init__(self, binary: str, nodes: Cluster) -> None:
         self.binary, self.cluster = binary, nodes
-        for _ in range(3):
+        while len(nodes.nodes) < 3:
             nodes.add(binary)
         nodes.wait_until_well()
         self.inodes: dict[int, list[int]] = {}
@@ -108,13 +107,6 @@ class Testbed:
     def slaves(self) -> list[Node]:
         master = self.master()
         return [node for node in self.nodes if node is not master]
-
-    def kill(self, node: Node) -> None:
-        """Kills the node and its database with SIGKILL."""
-        database = int((node.data / "mariadb/mariadb.pid").read_text())
-        node.stop(signal.SIGKILL)
-        with contextlib.suppress(ProcessLookupError):
-            os.kill(database, signal.SIGKILL)
 
     def revive(self, node: Node) -> None:
         node.start().wait_until_serving()

@@ -15,6 +15,7 @@ suites:
   node          mysql's, for Node
   mysqlclient, aiomysql, connector
                 those of three drivers for Python; the last is MariaDB's own
+  oracle        the scenario of the programs with Oracle's MySQL Connector/Python, in Python and on libmysqlclient
   sqlalchemy    SQLAlchemy's suite for dialects
   django        Django's tests of its database layer, 12 apps
   client        mariadb-client-test, MariaDB's own
@@ -43,7 +44,7 @@ while [ $# -gt 0 ]; do
         --short) arguments+=("$1"); files+=("$1"); shift ;;
         --only) [ -n "${2:-}" ] || wrong "--only needs a text"; arguments+=("$1" "$2"); files+=("$1" "$2"); shift 2 ;;
         --through) case ${2:-} in master | slave | both) ;; *) wrong "--through is master, slave or both" ;; esac; arguments+=("$1" "$2"); shift 2 ;;
-        programs | go | php | perl | node | mysqlclient | aiomysql | connector | sqlalchemy | django | client | applications | failover | frameworks | mysqltest)
+        programs | go | php | perl | node | mysqlclient | aiomysql | connector | oracle | sqlalchemy | django | client | applications | failover | frameworks | mysqltest)
             suites+=("$1"); shift ;;
         *) wrong "what is $1?" ;;
     esac
@@ -69,6 +70,7 @@ kept=$root/.build/compatibility
 modules=(pytest 'SQLAlchemy==2.1.*' 'Django==5.2.*' 'PyMySQL==1.1.*' mysqlclient)
 if wants aiomysql; then modules+=(aiomysql uvloop); fi
 if wants connector; then modules+=(mariadb); fi
+if wants oracle; then modules+=(mysql-connector-python); fi
 if wants frameworks; then modules+=('alembic==1.*'); fi
 [ -x "$kept/python/bin/pip" ] || python3 -m venv "$kept/python"
 # Some take minutes to compile.

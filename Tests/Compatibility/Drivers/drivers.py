@@ -4,7 +4,7 @@ import re
 import shutil
 import subprocess
 
-from servers import PASSWORD, USER, client
+from servers import PASSWORD, USER, client, network
 
 # Of go-sql-driver's tests: it dials a public address.
 DIALS_ABROAD = "TestConnectorReturnsTimeout"
@@ -25,9 +25,10 @@ class Drivers:
             (folder / "sources.list").write_bytes(subprocess.run(places, capture_output=True, check=True).stdout)
             places = [f"Dir::Etc::SourceList={folder}/sources.list", "Dir::Etc::SourceParts=/dev/null", f"Dir::State::Lists={folder}/lists"]
             apt = ["apt-get", "-qq", *(word for place in places for word in ("-o", place))]
-            subprocess.run([*apt, "update"], check=True)
-            # Of a package made of several archives the first has the tests.
-            ran = subprocess.run([*apt, "source", "--download-only", "--tar-only", package], cwd=folder, capture_output=True, text=True)
+            with network("outside"):
+                subprocess.run([*apt, "update"], check=True)
+                # Of a package made of several archives the first has the tests.
+                ran = subprocess.run([*apt, "source", "--download-only", "--tar-only", package], cwd=folder, capture_output=True, text=True)
             archive = next(folder.glob(f"{package}_*.orig.tar.*"), None)
             if not archive:
                 raise SystemExit(f"compatibility: no source of {package}: {ran.stderr}")

@@ -10,12 +10,14 @@ import sys
 import time
 
 from ScriptHarness.checks import exit_on_failure
-from servers import Servers, client
+from servers import HOST, RIG_PASSWORD, RigServers, Servers, client, network
 
 HERE = pathlib.Path(__file__).parent
 TESTS = pathlib.Path("/usr/share/mysql/mysql-test")
 # The files' own is root, which a node lets nobody in as.
-ACCOUNT = "admin"
+ACCOUNT = "tests" if RIG_PASSWORD else "admin"
+# A gateway's clients are not local, so the files' accounts are for every host there.
+LOCAL_ACCOUNT = re.compile(rb"(?i)@\s*(['\"`]?)localhost\1")
 LOGIN = re.compile(rb"(?i)(connect\s*\(?\s*[\w$']+\s*,\s*[\w.$]*\s*,\s*|change_user\s+|-u\s*|--user=)root\b")
 SECONDS = 20
 NOT_SUPPORTED = 62
@@ -41,7 +43,8 @@ def copy_tests(home):
         shutil.copytree(TESTS / folder, copy / folder, ignore=shutil.ignore_patterns("*.result", "*.rdiff"))
         for file in (copy / folder).iterdir():
             if file.suffix in (".test", ".inc"):
-                file.write_bytes(LOGIN.sub(rb"\1" + ACCOUNT.encode(), file.read_bytes()))
+                text = LOGIN.sub(rb"\1" + ACCOUNT.encode(), file.read_bytes())
+                file.write_bytes(LOCAL_ACCOUNT.sub(b"@" + HOST.encode(), text) if RIG_PASSWORD else text)
     # A node's own connections come and go.
     for name in ("count_sessions.inc", "wait_until_count_sessions.inc"):
         (copy / "include" / name).write_text("")
@@ -59,11 +62,11 @@ class Place:
         SELECT CONCAT('SET GLOBAL ', VARIABLE_NAME, '=', IF(VARIABLE_TYPE RLIKE 'INT|DOUBLE|BOOL', GLOBAL_VALUE, QUOTE(GLOBAL_VALUE)))
             FROM information_schema.SYSTEM_VARIABLES WHERE READ_ONLY = 'NO' AND GLOBAL_VALUE IS NOT NULL AND VARIABLE_NAME NOT RLIKE 'gtid|^timestamp$|^max_user_connections$|^innodb_tmpdir$'"""
 
-    def __init__(self, port, tests):
+    def __init__(self, port, tests, folder=None):
         self.port, self.tests = port, tests
-        client(port, "CREATE DATABASE mtr; CREATE PROCEDURE mtr.add_suppression(pattern TEXT) BEGIN END")
+        client(port, "CREATE OR REPLACE DATABASE mtr; CREATE PROCEDURE mtr.add_suppression(pattern TEXT) BEGIN END")
         files, self.data = client(port, "SELECT @@secure_file_priv, @@datadir").stdout.split()
-        self.folder = pathlib.Path(files)
+        self.folder = folder or pathlib.Path(files)
         for name in ("tmp", "log"):
             (self.folder / name).mkdir(parents=True)
         (self.folder / "std_data").symlink_to(TESTS / "std_data")
@@ -93,7 +96,7 @@ class Place:
         now = self.state()
         undo = [line for line in now if line not in self.first and line.startswith("DROP")]
         undo += [line for line in self.first if line not in now and line.startswith("SET")]
-        account = [f"CREATE OR REPLACE USER {ACCOUNT}@localhost", f"GRANT ALL ON *.* TO {ACCOUNT}@localhost WITH GRANT OPTION"]
+        account = [f"CREATE OR REPLACE USER {ACCOUNT}@{HOST}", f"GRANT ALL ON *.* TO {ACCOUNT}@{HOST} WITH GRANT OPTION"]
         made = client(self.port, "; ".join(["SET foreign_key_checks=0, sql_mode='', lock_wait_timeout=120", *undo, "CREATE DATABASE test", *account]))
         if made.returncode != 0:
             raise SystemExit(f"compatibility: port {self.port} can't be cleared: {made.stderr}")
@@ -115,6 +118,8 @@ class Place:
         # Why it ended, without what client programs say in between.
         text = (output + errors[errors.rfind(b"mysqltest: "):]).decode("utf-8", "backslashreplace")
         text = re.sub(rf"(?<!MDEV-)\b{self.port}\b", "PORT", text.replace(str(self.folder), "VARDIR").replace(self.data, "DATADIR/"))
+        if RIG_PASSWORD:
+            text = re.sub(r"app1\.example\.test(:\d+)?|localhost:\d+", "localhost", text)
         return f"{text}\nexit code {process.returncode}\n"
 
 
@@ -161,7 +166,8 @@ def reason(file, statement, part, known):
 class Run:
     def __init__(self, home, servers):
         self.home, self.known, self.tests = home, known_differences(), copy_tests(home)
-        self.plain, self.master = (Place(port, self.tests) for port in (servers.plain, servers.master))
+        # The rig's databases are on other machines, and refuse statements that use their files.
+        self.plain, self.master = Place(servers.plain, self.tests), Place(servers.master, self.tests, home / "client" if RIG_PASSWORD else None)
 
     def outcome(self, file):
         """One word or a reason, and the differences without one."""
@@ -192,7 +198,7 @@ class Run:
 
 def run_files(names, home, ddbnode, counts):
     home.mkdir()
-    servers = Servers(home, ddbnode, files=True)
+    servers = (RigServers if RIG_PASSWORD else Servers)(home, ddbnode, files=True)
     try:
         servers.begin()
         run = Run(home, servers)
@@ -203,6 +209,7 @@ def run_files(names, home, ddbnode, counts):
             print(f"{file.stem}: {outcome}", file=sys.stderr, flush=True)
             for difference in unknown[:10]:
                 print(f"{file.name}: {difference}\n", flush=True)
+        run.master.clear()
     finally:
         servers.end()
 
@@ -221,13 +228,17 @@ def main():
         if (not options.short or file.stem in SHORT) and (not options.only or any(re.search(text, file.stem) for text in options.only))]
     alone = [file.name for file in files if DAMAGES_SERVER.search(file.read_bytes())]
     groups = [[file.name for file in files if file.name not in alone], *([name] for name in alone)]
+    # The rig has only one cluster.
+    if RIG_PASSWORD:
+        groups, counts["skipped: needs a server of its own"] = groups[:1], len(alone)
     for number, names in enumerate(filter(None, groups)):
         run_files(names, options.home / str(number), options.ddbnode, counts)
-    print(f"mysqltest through the master: {counts.total()} files in {time.monotonic() - began:.0f} s")
+    print(f"mysqltest through the {'gateway' if RIG_PASSWORD else 'master'}: {counts.total()} files in {time.monotonic() - began:.0f} s")
     for outcome, count in counts.most_common():
         print(f"{count:6}  {outcome}")
     sys.exit(1 if counts["different"] else 0)
 
 
 if __name__ == "__main__":
-    main()
+    with network("app1"):
+        main()

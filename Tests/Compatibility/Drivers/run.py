@@ -13,7 +13,7 @@ import xml.etree.ElementTree as xml
 from drivers import Drivers
 from frameworks import Frameworks
 from ScriptHarness.checks import exit_on_failure
-from servers import PASSWORD, USER, Servers, client, free_ports
+from servers import PASSWORD, RIG_PASSWORD, USER, RigServers, Servers, client, free_ports, network
 
 HERE = pathlib.Path(__file__).parent
 # These suites are defined for one role only.
@@ -60,7 +60,8 @@ class Suites(Drivers):
         name = package.split("==")[0].lower()
         folder = self.home.parent / "sources"
         if not list(folder.glob(f"{name}-*/")):
-            subprocess.run([self.python, "-m", "pip", "-q", "download", "--no-deps", "--no-binary", name, "-d", folder, package], check=True)
+            with network("outside"):
+                subprocess.run([self.python, "-m", "pip", "-q", "download", "--no-deps", "--no-binary", name, "-d", folder, package], check=True)
             archive = next(file for file in folder.iterdir() if file.name.lower().startswith(name) and file.name.endswith(".tar.gz"))
             shutil.unpack_archive(archive, folder)
         return next(folder.glob(f"{name}-*/"))
@@ -117,6 +118,16 @@ class Suites(Drivers):
             outcomes[name] = "all rows are there" if program.returncode == 0 and rows == ["300", "300"] else f"{rows}, {lines[-3:]}"
         return outcomes
 
+    def oracle(self, port, servers):
+        """Oracle's MySQL Connector/Python, in Python and on libmysqlclient."""
+        outcomes = {}
+        for kind in ("pure", "libmysqlclient"):
+            ran = self.run([self.python, HERE / "programs" / "mysql_connector.py", kind], port, 120)
+            if ran.returncode != 0 and port == servers.plain:
+                raise SystemExit(f"compatibility: Oracle's connector does not run at a plain server: {ran.stderr[-1000:]}")
+            outcomes[kind] = ran.stdout + ran.stderr[-600:]
+        return outcomes
+
     def sqlalchemy(self, port, servers):
         url = f"mysql+pymysql://{USER}:{PASSWORD}@127.0.0.1:{port}/test"
         only = ["-k", "InsertBehavior or DateTime or Numeric or JSON or Fetch or Returning"] if self.short else []
@@ -156,7 +167,7 @@ class Suites(Drivers):
 
 @exit_on_failure("compatibility")
 def main():
-    every = "programs go php perl node mysqlclient aiomysql connector sqlalchemy django client applications failover frameworks".split()
+    every = "programs go php perl node mysqlclient aiomysql connector oracle sqlalchemy django client applications failover frameworks".split()
     parser = argparse.ArgumentParser()
     parser.add_argument("suites", nargs="*")
     parser.add_argument("--through", choices=["master", "slave", "both"], default="both")
@@ -171,7 +182,7 @@ def main():
         if line and not line.startswith("#"):
             suite, name, reason = line.split("\t")
             known[suite, name] = reason
-    servers = Servers(options.home, options.ddbnode)
+    servers = (RigServers if RIG_PASSWORD else Servers)(options.home, options.ddbnode)
     # So that the servers end, too.
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
     suites, lines, isRight = Suites(options.home, options.python, options.short, options.only), [], True
@@ -179,6 +190,7 @@ def main():
         servers.begin()
         for name in options.suites or every:
             places = [place for place in ("master", "slave") if options.through in (place, "both") and (name, place) not in SKIPPED]
+            places = ["gateway"] if RIG_PASSWORD else places
             servers.clear()
             began = time.monotonic()
             straight = getattr(suites, name)(servers.plain, servers)
@@ -197,7 +209,7 @@ def main():
                     texts = [str(outcomes.get(test)) for outcomes in (straight, through)]
                     at = max(0, len(os.path.commonprefix(texts)) - 100)
                     print(f"  {test}\n    straight: {texts[0][at:at + 400]!r}\n    through:  {texts[1][at:at + 400]!r}", flush=True)
-            if options.through == "both":
+            if options.through == "both" and not RIG_PASSWORD:
                 for suite, test in known:
                     if suite.split()[0] == name and test in straight and test not in differing:
                         print(f"  listed, but equal in this run: {suite}\t{test}", flush=True)
@@ -210,4 +222,5 @@ def main():
 
 
 if __name__ == "__main__":
-    main()
+    with network("app1"):
+        main()

@@ -1,17 +1,26 @@
 """A plain MariaDB server, and a cluster of nodes, with the same account."""
+import contextlib
 import os
 import pathlib
 import subprocess
 
 import drops
-from ScriptHarness.checks import wait
+from ScriptHarness.checks import require, wait
 from ScriptHarness.cluster import Node
-from ScriptHarness.network import free_port
+from ScriptHarness.network import entered, free_port
 from ScriptHarness.processes import spawn, stop
 from ScriptHarness.server import install_database, server_command
 
 USER, PASSWORD = "suite", "suite-password"
 DATABASES = ["test", "test_schema"]
+# With this, the tests run in the network of the production rig, and compare its gateway instead of a cluster of their own.
+RIG_PASSWORD = os.environ.get("DDBNODE_RIG_PASSWORD")
+HOST = "`%`" if RIG_PASSWORD else "localhost"
+
+
+def network(namespace):
+    """In the rig, downloads need the namespace `outside`, and everything else `app1`."""
+    return entered(namespace) if RIG_PASSWORD else contextlib.nullcontext()
 
 
 def free_ports(count):
@@ -32,13 +41,10 @@ class Servers:
         """`files`: statements may write into a folder of the server's."""
         self.home, self.ddbnode, self.files, self.processes, self.nodes = home, ddbnode, files, [], {}
 
-    def begin(self):
-        ports = free_ports(8)
-        self.plain, self.master, self.slave_master_port = ports[0], ports[4], ports[7]
+    def start_plain(self, accounts):
         data = self.home / "plain"
         own = ["--user=root"] if os.geteuid() == 0 else []
         install_database(data, "--auth-root-authentication-method=normal", *own)
-        accounts = f"CREATE USER {USER}@localhost IDENTIFIED BY '{PASSWORD}'; GRANT ALL ON *.* TO {USER}@localhost WITH GRANT OPTION"
         first = self.home / "first.sql"
         first.write_text(accounts.replace("; ", ";\n") + ";\n")
         files = self.home / "files"
@@ -54,6 +60,12 @@ class Servers:
             collation_server="utf8mb4_general_ci", binlog_format="ROW", server_id=1, log_bin_trust_function_creators=1, max_allowed_packet="64M",
             performance_schema=0, innodb_flush_log_at_trx_commit=0, secure_file_priv=files, ssl_cert=certificate, ssl_key=certificate)
         self.processes.append(spawn(self.home / "plain.log", [*command, "--log-bin", *own]))
+
+    def begin(self):
+        ports = free_ports(8)
+        self.plain, self.master, self.slave_master_port = ports[0], ports[4], ports[7]
+        accounts = f"CREATE USER {USER}@localhost IDENTIFIED BY '{PASSWORD}'; GRANT ALL ON *.* TO {USER}@localhost WITH GRANT OPTION"
+        self.start_plain(accounts)
         nodes = zip(ports[1:4], ports[4:7])
         environment = {**os.environ, "HOME": str(self.home)}
         for number, (port, drivers) in enumerate(nodes, 1):
@@ -86,6 +98,10 @@ class Servers:
     def clear(self):
         """New databases, and no others, on all; the first node leads, also after a suite that killed it."""
         wait("a change of master back", lambda: self.leader() == self.master or client(self.leader(), ".switchover 1") is None)
+        self.clear_databases()
+        self.catch_up()
+
+    def clear_databases(self):
         kept = "'information_schema','performance_schema','mysql','sys','ddbnode','suite_drops'"
         for port in (self.plain, self.master):
             names = client(port, f"SELECT SCHEMA_NAME FROM information_schema.SCHEMATA WHERE SCHEMA_NAME NOT IN ({kept})").stdout.split()
@@ -93,7 +109,6 @@ class Servers:
             made = client(port, "; ".join(sql))
             if made.returncode != 0:
                 raise SystemExit(f"compatibility: {made.stderr}")
-        self.catch_up()
 
     def catch_up(self):
         position = client(self.master, "SELECT @@gtid_binlog_pos").stdout.strip()
@@ -101,3 +116,20 @@ class Servers:
 
     def end(self):
         stop([node.process for node in reversed(self.nodes.values())] + self.processes, seconds=60)
+
+
+class RigServers(Servers):
+    """A plain server, and the rig's gateway. Unless `files` is set, the account has no global privilege."""
+
+    def begin(self):
+        self.plain, self.master, self.gateway, self.direct, self.slave = free_ports(1)[0], 3306, 3306, None, None
+        scopes = ["*.*"] if self.files else [f"`{name}`.*" for name in ("test%", "perl", "client_test_db", "default", "other")]
+        grants = [f"GRANT ALL ON {scope} TO {USER} WITH GRANT OPTION" for scope in scopes]
+        accounts = "; ".join([f"CREATE OR REPLACE USER {USER} IDENTIFIED BY '{PASSWORD}'", *grants])
+        self.start_plain(accounts)
+        made = client(self.gateway, accounts, "admin", RIG_PASSWORD)
+        require(made.returncode == 0, made.stderr)
+        wait("the plain server", lambda: client(self.plain, "SELECT 1").returncode == 0)
+
+    def clear(self):
+        self.clear_databases()

@@ -46,18 +46,10 @@ end_process() { kill "-$1" "$2" && wait "$2"; }
 
 # usage: copy_clean_root SUITE DIRECTORY   The root has systemd, and neither Swift nor MariaDB.
 copy_clean_root() {
-    local clean=$cache/clean-$1
     [ "$(id -u)" -eq 0 ] || skip "this part needs root"
-    if [ ! -e "$clean.complete" ]; then
-        packages=(debootstrap)
-        install_packages
-        rm -rf --one-file-system "$clean"
-        unshare --mount debootstrap --variant=minbase --include=systemd,systemd-sysv,dbus,procps "$1" "$clean" ${DEBIAN_MIRROR:+"$DEBIAN_MIRROR"} \
-            >"$work/debootstrap.log" 2>&1 || fail "debootstrap failed"
-        rm -f "$clean"/var/cache/apt/archives/*.deb
-        touch "$clean.complete"
-    fi
-    cp -a "$clean" "$2"
+    packages=(debootstrap python3)
+    install_packages
+    cp -a "$(PYTHONPATH=$root/Tests/Support python3 -B -m ScriptHarness.roots "$1")" "$2"
     cp /etc/hosts /etc/resolv.conf "$2/etc/"
 }
 

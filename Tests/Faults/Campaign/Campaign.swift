@@ -100,7 +100,7 @@ final class Campaign {
             return load.history.withLock { $0.broke(Violation(.notRecovered, nil, "not whole 60 s after the load ended: \(trouble)")) }
         }
         let history = load.history.withLock { $0 }
-        let check = FinalCheck(history, accounts: Cluster.accounts, initialBalance: Cluster.initialBalance)
+        let check = FinalCheck(history, accounts: Tables.accounts, initialBalance: Tables.initialBalance)
         var (contents, violations): ([NodeContents], [Violation]) = ([], [])
         do throws(NoReply) {
             for node in cluster.nodes {

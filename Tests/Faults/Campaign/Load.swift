@@ -42,7 +42,8 @@ final class Load: Sendable {
     private static let pauseAfterErrorMs = 100
 
     let history = Mutex(History())
-    private let nodes: [(address: NodeAddress, driverSocket: String)]
+    private let nodes: [(address: NodeAddress?, driverSocket: String)]
+    private let login: DriverClient.Login
     private let nodeCount: Int
     /// The time at which a driver's last acknowledged write began, for each node and gateway.
     private let driverWriteMs: Mutex<[Int: Int]> = Mutex([:])
@@ -55,6 +56,14 @@ final class Load: Sendable {
     init(on nodes: [NodeProcess], gateways: [NodeProcess]) {
         nodeCount = nodes.count
         self.nodes = (nodes + gateways).map { ($0.address, $0.driverSocket) }
+        login = DriverClient.Login(user: "campaign")
+    }
+
+    /// Runs only the clients of gateways.
+    init(gatewaySockets: [String], login: DriverClient.Login) {
+        nodeCount = 0
+        nodes = gatewaySockets.map { (nil, $0) }
+        self.login = login
     }
 
     /// Describes a node or gateway that has acknowledged no driver's write that began after this time.
@@ -71,7 +80,7 @@ final class Load: Sendable {
             begin(Worker(home: gateway, everyMs: 60, isDriver: true) { visit throws(NoReply) in try self.transfer(visit) })
             begin(Worker(home: gateway, everyMs: 60, isDriver: true) { visit throws(NoReply) in try self.read(visit, .session) })
         }
-        for node in 1...nodeCount {
+        for node in 1..<nodeCount + 1 {
             for isDriver in [false, true] {
                 for hasID in [false, true] {
                     begin(Worker(home: node, everyMs: 20, isDriver: isDriver) { visit throws(NoReply) in try self.insert(visit, hasID: hasID) })
@@ -111,7 +120,9 @@ final class Load: Sendable {
     /// False where it is refused again and again.
     private func stay(_ worker: Worker, at node: Int) throws(NoReply) -> Bool {
         let place = nodes[node - 1]
-        let visit = Visit(worker.isDriver ? try DriverClient(socket: place.driverSocket) : try Client(place.address), node: node)
+        let client: any Requester =
+            if let address = place.address, !worker.isDriver { try Client(address) } else { try DriverClient(socket: place.driverSocket, login) }
+        let visit = Visit(client, node: node)
         if let opening = worker.opening { try visit.client.ok(opening) }
         var failures = 0
         let untilMs = node == worker.home ? Int.max : Clock.nowMs + Self.awayMsMax
@@ -139,7 +150,7 @@ final class Load: Sendable {
     }
 
     private func transfer(_ visit: Visit) throws(NoReply) -> Bool {
-        let accounts = (1...Cluster.accounts).shuffled().prefix(2).sorted()
+        let accounts = (1...Tables.accounts).shuffled().prefix(2).sorted()
         let transfer = Transfer(from: accounts[0], to: accounts[1], Int.random(in: -50...50))
         let value = history.withLock { $0.began(.transfer(transfer), node: visit.node, nowMs: Clock.nowMs) }
         let steps = [
@@ -219,7 +230,7 @@ final class Load: Sendable {
         guard visit.turns % 4 == 0 else { return try ask(history.withLock { $0.question(nowMs: Clock.nowMs) }, promise, visit) }
         let reply = try visit.client.run("SELECT SUM(balance) FROM campaign.accounts")
         guard let sum = (reply.rows.first?.first ?? nil).flatMap({ Int($0) }) else { return false }
-        let wanted = Cluster.accounts * Cluster.initialBalance
+        let wanted = Tables.accounts * Tables.initialBalance
         history.withLock { $0.addedUp(sum, wanted: wanted, node: visit.node, nowMs: Clock.nowMs) }
         return true
     }

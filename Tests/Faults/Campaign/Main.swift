@@ -10,7 +10,9 @@ enum Main {
         // handshake timeout, and every retry joins it again. The drivers verify no certificate, so they need no bundle.
         setenv("SSL_CERT_FILE", "/dev/null", 1)
         do {
-            var command = try CampaignCommand.parseAsRoot()
+            let arguments: [String] = Array(CommandLine.arguments.dropFirst())
+            var command: any ParsableCommand =
+                arguments.first == "clients" ? try ClientsCommand.parseAsRoot(Array(arguments.dropFirst())) : try CampaignCommand.parseAsRoot()
             try command.run()
         } catch let failure as Failure {
             printError("campaign: \(failure.explanation)")

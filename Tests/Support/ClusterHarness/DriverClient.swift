@@ -8,18 +8,30 @@ package final class DriverClient: Requester {
     /// From here on numbers are the library's own: the connection is of no use.
     private static let firstOwnError: UInt32 = 2000
 
+    package struct Login: Sendable {
+        let user: String
+        let password: String?
+        let usesTLS: Bool
+
+        package init(user: String, password: String? = nil, usesTLS: Bool = true) {
+            self.user = user
+            self.password = password
+            self.usesTLS = usesTLS
+        }
+    }
+
     private let mysql: UnsafeMutablePointer<MYSQL>
     private var prepared: [String: UnsafeMutablePointer<MYSQL_STMT>] = [:]
 
     /// - Parameter socket: the node's `mysql.socket`.
-    package init(socket: String) throws(NoReply) {
+    package init(socket: String, _ login: Login) throws(NoReply) {
         guard let mysql = mysql_init(nil) else { throw NoReply(explanation: "no memory for a driver") }
         self.mysql = mysql
         for option in [MYSQL_OPT_READ_TIMEOUT, MYSQL_OPT_WRITE_TIMEOUT] { _ = ddb_option_uint(mysql, option, Self.replySecondsMax) }
-        _ = ddb_option_flag(mysql, MYSQL_OPT_SSL_ENFORCE, 1)
+        _ = ddb_option_flag(mysql, MYSQL_OPT_SSL_ENFORCE, login.usesTLS ? 1 : 0)
         // OpenSSL writes to the socket itself, whose node may have been killed.
         signal(SIGPIPE, SIG_IGN)
-        guard mysql_real_connect(mysql, nil, "campaign", nil, nil, 0, socket, 0) != nil else {
+        guard mysql_real_connect(mysql, nil, login.user, login.password, nil, 0, socket, 0) != nil else {
             throw NoReply(explanation: "connect: \(String(cString: mysql_error(mysql)))")
         }
     }
@@ -31,7 +43,8 @@ package final class DriverClient: Requester {
 
     package func run(_ request: String) throws(NoReply) -> Reply {
         let (sql, values) = Self.split(request)
-        return values.isEmpty || request.hasPrefix("SELECT") || request.hasPrefix(".") ? try query(request) : try execute(sql, values)
+        return values.isEmpty || ["SELECT", ".", "CREATE"].contains(where: request.hasPrefix) || request.contains("seq_")
+            ? try query(request) : try execute(sql, values)
     }
 
     /// The text with `?` in the place of its numbers.

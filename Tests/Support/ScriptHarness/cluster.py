@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import contextlib
 import json
+import os
+import re
 import signal
 import socket
 import subprocess
@@ -15,7 +17,7 @@ from typing import Any
 
 from .checks import CheckError, require, wait
 from .network import LOOPBACK, Host, claim, free_port
-from .processes import Child, spawn, stop
+from .processes import Child, forbid_chown, output, spawn, stop
 
 ROOT = Path(__file__).resolve().parents[3]
 # The default ports, below those of the other tests. By default a node also uses its port plus 100 and plus 200.
@@ -28,6 +30,9 @@ def node_command(binary: str, *flags: object, namespace: str | None = None) -> l
 
 
 class Node:
+    # The user and the password of an application's sessions.
+    account = ("app", "")
+
     def __init__(self, home: Path, number: int, binary: str, master: Node | None, settings: dict[str, Any], host: Host = LOOPBACK,
                  port: int | None = None, mysql_port: int | None = None, environment: dict[str, str] | None = None) -> None:
         self.number, self.binary, self.environment = number, binary, environment
@@ -40,6 +45,7 @@ class Node:
         mysql = {"mysql": {"listen": f"{host.address}:{mysql_port}"}} if mysql_port else {}
         self.settings: dict[str, Any] = {**role, "id": number, "listen": self.address, "data": str(self.data), **mysql, **settings}
         self.process: Child | None = None
+        self.may_chown = True
 
     def configure(self) -> list[object]:
         """Writes the configuration file and returns the command line."""
@@ -49,7 +55,7 @@ class Node:
         return node_command(self.binary, "--config", file, namespace=self.namespace)
 
     def start(self) -> Node:
-        self.process = spawn(self.log, self.configure(), env=self.environment)
+        self.process = spawn(self.log, self.configure(), env=self.environment, preexec_fn=None if self.may_chown else forbid_chown)
         return self
 
     @property
@@ -59,10 +65,29 @@ class Node:
     def stop(self, how: signal.Signals = signal.SIGTERM) -> None:
         require(self.process is None or stop([self.process], how), f"node {self.number} did not stop in time and was killed")
 
+    def power_off(self) -> None:
+        """Kills the node and its database with SIGKILL."""
+        database = int((self.data / "mariadb/mariadb.pid").read_text())
+        self.stop(signal.SIGKILL)
+        with contextlib.suppress(ProcessLookupError):
+            os.kill(database, signal.SIGKILL)
+
+    def connect(self) -> socket.socket:
+        """If the node has accounts, the connection uses the operators' socket, which needs none."""
+        has_accounts = self.settings.get("authentication") == "accounts"
+        connection = socket.socket(socket.AF_UNIX if has_accounts else socket.AF_INET)
+        connection.settimeout(60)
+        try:
+            connection.connect(str(self.data / "node.sock") if has_accounts else (self.host, self.port))
+        except OSError:
+            connection.close()
+            raise
+        return connection
+
     def run(self, *requests: str) -> list[list[str]]:
         """Sends the requests on one connection of the text protocol, and returns the rows of the last reply."""
         rows: list[list[str]] = []
-        with socket.create_connection((self.host, self.port), 60) as connection, connection.makefile(errors="replace") as replies:
+        with self.connect() as connection, connection.makefile(errors="replace") as replies:
             for request in requests:
                 connection.sendall(request.encode() + b"\n")
                 rows, line = [], replies.readline()
@@ -94,15 +119,30 @@ class Cluster:
     def __init__(self, home: Path, settings: dict[str, Any]) -> None:
         self.home, self.settings = home, settings
         self.nodes: list[Node] = []
+        self.gateways: list[Node] = []
+        self.may_chown = True
 
     def add(self, binary: str, by_snapshot: bool = False) -> Node:
         """Starts another node. The first one bootstraps the cluster."""
         settings = {**self.settings, **({"replication": {"snapshotAfterTransactions": 0}} if by_snapshot else {})}
         node = Node(self.home, len(self.nodes) + 1, binary, self.master() if self.nodes else None, settings)
+        node.may_chown = self.may_chown
         self.nodes.append(node)
         node.start().wait_until_serving()
         require(not by_snapshot or node.took_snapshot(), f"node {node.number} took no snapshot")
         return node
+
+    def add_gateway(self, binary: str, **settings: Any) -> Node:
+        """Starts a gateway, with a key if the cluster has a secret, and does not wait until it serves."""
+        master, gateway = self.master(), Node(self.home, 100 + len(self.gateways), binary, None, {})
+        gateway.settings = {
+            "role": "gateway", "master": master.address, "data": str(gateway.data), "mysql": {"listen": f"{gateway.host}:{gateway.mysql_port}"},
+            "http": {"listen": "off"}, **settings}
+        if "cluster" in self.settings:
+            token = re.findall(r"ddb2:\S+", output(master.binary, "token", "create", master.data, "--gateway"))[0]
+            gateway.settings["gateway"] = {"key": re.findall(r"ddbkey1:\S+", output(binary, "gateway", "key", token))[0]}
+        self.gateways.append(gateway)
+        return gateway.start()
 
     def master(self) -> Node:
         found: list[Node] = []
@@ -125,14 +165,12 @@ class Cluster:
         wait("all is well", check)
 
     def verify(self, binary: str) -> None:
-        command = [binary, "verify", self.master().address]
-        result = subprocess.run(command, capture_output=True, text=True, timeout=300, check=False)
-        require(result.returncode == 0, f"verify: {(result.stdout + result.stderr).strip()[-400:]}")
+        output(binary, "verify", self.master().address)
 
     def problems(self) -> str:
         """The last warnings and errors in the nodes' logs, and the last lines of a node that has ended."""
         lines = []
-        for node in self.nodes:
+        for node in self.nodes + self.gateways:
             log = node.log.read_text(errors="replace").splitlines()
             found = [line for line in log if "level=error" in line or "level=warning" in line][-4:]
             if node.process and not node.is_running:
@@ -154,5 +192,5 @@ def cluster(settings: dict[str, Any]) -> Iterator[Cluster]:
             place = "".join(f"\n  in {Path(frame.filename).name}:{frame.lineno}" for frame in callers if frame.filename.startswith(str(ROOT)))
             raise CheckError(f"{error}{place}\n{nodes.problems()}") from error
         finally:
-            for node in nodes.nodes:
+            for node in nodes.nodes + nodes.gateways:
                 node.stop(signal.SIGKILL)

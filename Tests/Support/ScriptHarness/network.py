@@ -1,13 +1,14 @@
 """Free loopback ports, and network namespaces that act as separate hosts."""
 
 import contextlib
+import ctypes
 import socket
 import string
 import subprocess
 from collections.abc import Iterable, Iterator, Sequence
 from typing import NamedTuple
 
-from .checks import CheckError
+from .checks import CheckError, require
 
 
 class Host(NamedTuple):
@@ -41,6 +42,20 @@ def free_port(candidates: Iterator[int], offsets: Sequence[int] = (0,)) -> int:
 
 def ip(arguments: str) -> bool:
     return subprocess.run(["ip", *arguments.split()], capture_output=True, timeout=300, check=False).returncode == 0
+
+
+@contextlib.contextmanager
+def entered(namespace: str) -> Iterator[None]:
+    """Moves this thread into a named network namespace, with the threads and processes that it starts meanwhile."""
+    def enter(descriptor: int) -> None:
+        require(ctypes.CDLL(None).setns(descriptor, 0) == 0, f"the network namespace {namespace} cannot be entered")
+
+    with open("/proc/thread-self/ns/net") as former, open(f"/run/netns/{namespace}") as wanted:
+        enter(wanted.fileno())
+        try:
+            yield
+        finally:
+            enter(former.fileno())
 
 
 class Network:

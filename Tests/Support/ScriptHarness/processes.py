@@ -1,6 +1,7 @@
 """Starts and stops processes. Signals go only to processes that were started here, by pid."""
 
 import contextlib
+import ctypes
 import os
 import signal
 import subprocess
@@ -8,7 +9,7 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
-from .checks import CheckError, wait
+from .checks import CheckError, require, wait
 
 Child = subprocess.Popen[bytes]
 
@@ -18,6 +19,30 @@ def spawn(log: Path, command: Sequence[object], **options: Any) -> Child:
     with log.open("ab") as output:
         defaults: dict[str, Any] = {"stdin": subprocess.DEVNULL, "stdout": output, "stderr": output, "start_new_session": True}
         return subprocess.Popen([str(word) for word in command], **(defaults | options))
+
+
+def attempt(*command: object, seconds: float = 600, **options: Any) -> tuple[int, str]:
+    """Runs a command to its end, and returns its exit code and all that it has printed."""
+    defaults: dict[str, Any] = {"stdin": subprocess.DEVNULL, "stdout": subprocess.PIPE, "stderr": subprocess.STDOUT, "errors": "replace"}
+    result = subprocess.run([str(word) for word in command], timeout=seconds, check=False, **(defaults | options))
+    return result.returncode, result.stdout
+
+
+def output(*command: object, **options: Any) -> str:
+    """Runs a command that must succeed, and returns all that it has printed."""
+    code, text = attempt(*command, **options)
+    require(code == 0, f"{' '.join(map(str, command))[-300:]} exited with {code}: {text.strip()[-1500:]}")
+    return text
+
+
+def forbid_chown() -> None:
+    """Makes chown fail in this process and its children, as the systemd unit of releases 0.1.0 to 0.3.0 did. It is a preexec_fn."""
+    library, allow, fail_with_eperm = ctypes.CDLL("libseccomp.so.2"), 0x7FFF0000, 0x00050001
+    library.seccomp_init.restype = ctypes.c_void_p
+    rules = ctypes.c_void_p(library.seccomp_init(allow))
+    for name in (b"chown", b"fchown", b"lchown", b"fchownat"):
+        library.seccomp_rule_add(rules, fail_with_eperm, library.seccomp_syscall_resolve_name(name), 0)
+    require(library.seccomp_load(rules) == 0, "the system call filter cannot be installed")
 
 
 def start_ticks(pid: int) -> str | None:

@@ -3,6 +3,7 @@
 import os
 import shutil
 import subprocess
+import tempfile
 from collections.abc import Sequence
 from pathlib import Path
 
@@ -11,8 +12,10 @@ from .network import LOOPBACK
 
 
 def install_database(data: Path, *options: str) -> None:
-    command = ["mariadb-install-db", "--no-defaults", f"--datadir={data}", "--skip-test-db", *options]
-    result = subprocess.run(command, capture_output=True, text=True, timeout=300, check=False)
+    # A server that starts deletes the temporary tables of all others in its tmpdir.
+    with tempfile.TemporaryDirectory() as own:
+        command = ["mariadb-install-db", "--no-defaults", f"--datadir={data}", f"--tmpdir={own}", "--skip-test-db", *options]
+        result = subprocess.run(command, capture_output=True, text=True, timeout=300, check=False)
     require(result.returncode == 0, f"mariadb-install-db failed: {result.stdout}{result.stderr}")
 
 

@@ -1,4 +1,4 @@
-"""Measures what a slave without a vote, 40 ms away in each direction, adds to the latency of commits. usage: distance.py DDBNODE
+"""Measures what a slave without a vote, 40 ms away in each direction, adds to the latency of commits.
 
 MINUTES sets the duration. The slave is stopped and started in turns. It has the lowest CPU priority and its data in memory, because a real
 one would not share the master's cores and disk.
@@ -7,22 +7,17 @@ one would not share the master's cores and disk.
 import fcntl
 import itertools
 import os
-import re
 import select
-import socket
 import statistics
 import struct
-import sys
-import tempfile
 import time
 from collections import deque
 from multiprocessing import Process
-from pathlib import Path
 
-from machines import Machine, Site, site
 from ScriptHarness.checks import require, wait
-from ScriptHarness.network import ip
-from ScriptHarness.processes import kill_group
+from ScriptHarness.machine import SWITCH, Machine
+from ScriptHarness.network import entered, ip
+from ScriptHarness.rig import Rig, Service
 
 DELAY_SECONDS = 0.04
 COMMITS_PER_SECOND = 200
@@ -48,21 +43,24 @@ def relay(near: int, far: int) -> None:
 
 
 def move_away(machine: Machine) -> Process:
-    bridge, name = machine.namespace.rsplit("-", 1)[0], machine.namespace
-    require(ip(f"link del {name}"), "the link stays")
-    ends = open_tap(name), open_tap(f"{bridge}-t")
-    steps = [f"link set {name} up master {bridge}", f"link set {bridge}-t netns {name}"]
-    steps += [f"-n {name} addr add {machine.address}/24 dev {bridge}-t", f"-n {name} link set {bridge}-t up"]
+    name = machine.name
+    require(ip(f"-n {SWITCH} link del {name}"), "the link stays")
+    with entered(SWITCH):
+        near = open_tap(name)
+    with entered(name):
+        ends = near, open_tap("eth0")
+    steps = [f"-n {SWITCH} link set {name} up", f"-n {name} addr add {machine.address}/24 dev eth0", f"-n {name} link set eth0 up"]
     require(all(ip(step) for step in steps), "the distant link cannot be made")
     process = Process(target=relay, args=ends, daemon=True)
     process.start()
+    for descriptor in ends:
+        os.close(descriptor)
     return process
 
 
-def measure(master: Machine) -> list[float]:
+def measure(master: Service) -> list[float]:
     """Returns the milliseconds that each of one client's inserts has taken."""
-    with socket.socket(socket.AF_UNIX) as connection:
-        connection.connect(str(master.data / "node.sock"))
+    with master.connect() as connection:
         stream, times, start = connection.makefile("rwb"), [], time.monotonic()
         for number in range(TURN_SECONDS * COMMITS_PER_SECOND):
             time.sleep(max(0, start + number / COMMITS_PER_SECOND - time.monotonic()))
@@ -75,24 +73,23 @@ def measure(master: Machine) -> list[float]:
         return times
 
 
-def run(here: Site, memory: Path) -> None:
-    master, remote = here.nodes[0], here.application
-    here.create_cluster("--site", "a")
-    here.sql("CREATE DATABASE d; CREATE TABLE d.t (id INT AUTO_INCREMENT PRIMARY KEY)", master.address)
-    link = move_away(remote)
-    remote.data = memory / "data"
-    token = re.findall(r"ddb1:\S+", here.command("token create"))[0]
-    options = ["--listen", f"{remote.address}:7001", "--memory", "512M", "--config", remote.config, "--data", remote.data, "--no-start"]
-    remote.run(remote.binary, "join", token, "--site", "b", "--no-vote", *options)
+def run(rig: Rig, _: bool) -> str:
+    rig.destroy_cluster()
+    rig.create_cluster("--site", "a")
+    master, remote = rig.services[0], Service(rig.spare, 4, "/srv/ddbnode")
+    rig.sql("CREATE DATABASE d; CREATE TABLE d.t (id INT AUTO_INCREMENT PRIMARY KEY)")
+    link = move_away(rig.spare)
+    rig.spare.power_on()
+    rig.spare.run("mount", "-t", "tmpfs", "none", "/srv")
+    rig.spare.write("/run/systemd/system/ddbnode.service.d/idle.conf", "[Service]\nCPUSchedulingPolicy=idle\n")
+    remote.set_up("join", rig.token(), "--site", "b", "--no-vote")
 
     def turn(has_remote: bool) -> list[float]:
-        if has_remote and not remote.processes:
-            remote.add_service("ddbnode", ["chrt", "--idle", "0", remote.binary, "--config", remote.config, "--no-console"])
-            wait("the distant slave has caught up", lambda: len(here.wait_until_healthy()["nodes"]) == 4, 180)
-        while remote.processes and not has_remote:
-            remote.run(remote.binary, "console", remote.data, "-e", ".shutdown")
-            wait("it has stopped", lambda: not list(remote.data.glob("mariadb/*.pid")), 60)
-            kill_group(remote.processes.pop())
+        if has_remote and not remote.is_running:
+            remote.start()
+            wait("the distant slave has caught up", lambda: len(rig.status()["nodes"]) == 4, 180)
+        if remote.is_running and not has_remote:
+            remote.stop()
         return measure(master)
 
     turn(True)
@@ -100,7 +97,7 @@ def run(here: Site, memory: Path) -> None:
     # The order alternates, so that a drift of the machine's speed favors neither side.
     order = itertools.cycle([(True, False), (False, True)])
     minutes = float(os.environ.get("MINUTES", "1"))
-    for _ in range(max(2, int(minutes))):
+    for _round in range(max(2, int(minutes))):
         for has_remote in next(order):
             turns[has_remote].append(turn(has_remote))
     ratios = sorted(statistics.median(far) / statistics.median(near) for far, near in zip(turns[True], turns[False], strict=True))
@@ -112,11 +109,12 @@ def run(here: Site, memory: Path) -> None:
     deadline = time.monotonic() + 60 * minutes
     while time.monotonic() < deadline:
         require(statistics.median(turn(True)) < 1000 * DELAY_SECONDS, "commits wait for the distant slave")
-    epochs = {node.run(node.binary, "console", node.data, "-e", ".role").split("epoch=")[1].split()[0] for node in [*here.nodes, remote]}
+    epochs = {machine.run("ddbnode", "console", "-e", ".role").split("epoch=")[1].split()[0] for machine in rig.machines[:4]}
     require(epochs == {"1"}, f"there was an election: the epochs are {epochs}")
-    print(f"no election in {minutes:g} further minutes")
+    rig.command("remove", "db4", "--yes")
+    rig.spare.shell("systemctl disable --now ddbnode; rm -r /etc/ddbnode /etc/systemd/system/ddbnode.service.d")
+    rig.spare.power_off()
     link.kill()
-
-
-with tempfile.TemporaryDirectory(prefix="ddbdistance-", dir="/dev/shm", ignore_cleanup_errors=True) as directory, site(sys.argv[1]) as machines:
-    run(machines, Path(directory))
+    link.join()
+    rig.spare.plug_in()
+    return f"no election in {minutes:g} further minutes"

@@ -3,7 +3,6 @@
 import json
 import re
 import shutil
-import sys
 import threading
 import urllib.parse
 import urllib.request
@@ -11,10 +10,15 @@ import xmlrpc.client
 from collections.abc import Callable
 from pathlib import Path
 
-from machines import PASSWORD, Machine, Site, site
-from ScriptHarness.checks import exit_on_failure, require, wait
+from ScriptHarness.checks import require, wait
+from ScriptHarness.cluster import ROOT
+from ScriptHarness.machine import Machine
+from ScriptHarness.processes import output
+from ScriptHarness.rig import APP_PASSWORD as PASSWORD
+from ScriptHarness.rig import Rig
 
-WORDPRESS_CONFIG = Path(__file__).parents[2] / "Compatibility/Drivers/applications/wordpress.php"
+WORDPRESS_CONFIG = ROOT / "Tests/Compatibility/Drivers/applications/wordpress.php"
+PACKAGES = ROOT / ".build/compatibility/packages"
 WRITES_MAX = 5000
 WRITES_PER_PHASE = 5
 OPENER = urllib.request.build_opener(urllib.request.ProxyHandler({}))
@@ -50,13 +54,13 @@ class Visitor(threading.Thread):
 class Applications:
     def __init__(self, machine: Machine, packages: Path, socket: Path) -> None:
         self.machine, self.packages = machine, packages
-        # The gateway's socket stands in for /run/mysqld/mysqld.sock, which this machine may use itself.
+        # PHP is the host's, which sees the gateway's socket under another path.
         self.php: list[object] = ["php", "-d", f"mysqli.default_socket={socket}", "-d", "opcache.enable_cli=1", "-d", "log_errors=1"]
         self.exceptions = machine.home / "mediawiki-exceptions.log"
 
     def serve(self, name: str, port: int, root: Path, *variables: str) -> str:
         address = f"{self.machine.address}:{port}"
-        self.machine.add_service(name, ["env", "PHP_CLI_SERVER_WORKERS=2", *variables, *self.php, "-S", address, "-t", root])
+        self.machine.add_program(name, ["env", "PHP_CLI_SERVER_WORKERS=2", *variables, *self.php, "-S", address, "-t", root])
         wait(f"{name} listens", lambda: "started" in self.machine.log(name).read_text())
         return f"http://{address}"
 
@@ -76,7 +80,7 @@ class Applications:
 
     def mediawiki(self) -> Visitor:
         root, settings = self.packages / "usr/share/mediawiki", self.machine.home / "LocalSettings.php"
-        self.machine.run(
+        output(
             *self.php, root / "maintenance/install.php", "--dbserver=localhost", "--dbname=wiki", "--dbuser=app", f"--dbpass={PASSWORD}",
             f"--confpath={settings.parent}", f"--server=http://{self.machine.address}:8002", "--scriptpath=", "--skins=Vector",
             f"--pass={PASSWORD}", "Wiki", "Admin")
@@ -104,39 +108,31 @@ def wait_for_writes(visitors: list[Visitor]) -> None:
     require(not any(visitor.errors for visitor in visitors), f"an application failed: {[visitor.errors[:3] for visitor in visitors]}")
 
 
-def check(machines: Site, packages: Path) -> None:
-    machines.create_cluster()
-    grants = "".join(f"CREATE DATABASE {name}; GRANT ALL ON {name}.* TO app@'{machines.subnet}.%'; " for name in ("wordpress", "wiki"))
-    machines.sql(f"CREATE USER app@'{machines.subnet}.%' IDENTIFIED BY '{PASSWORD}' REQUIRE SSL; {grants}", machines.nodes[0].address)
-    token, socket = re.findall(r"ddb2:\S+", machines.command("token create", "--gateway"))[0], machines.application.home / "mysqld.sock"
-    machines.application.set_up("join", token, "--gateway", "--mysql-socket", socket)
-    wait("the cluster lists the gateway", lambda: machines.wait_until_healthy()["gateways"])
-    applications = Applications(machines.application, packages, socket)
+def run(rig: Rig, _: bool) -> str:
+    rig.grant("wordpress", "wiki")
+    rig.sql("CREATE DATABASE wordpress; CREATE DATABASE wiki", "app")
+    applications = Applications(rig.application, PACKAGES, rig.application.path("/run/mysqld/mysqld.sock"))
     visitors = [applications.wordpress(), applications.mediawiki()]
     for visitor in visitors:
         visitor.start()
-    for node in machines.nodes:
-        machines.make_master(node)
+    for node in rig.services:
+        rig.make_master(node)
         wait_for_writes(visitors)
         node.power_off()
         wait_for_writes(visitors)
-        node.power_on()
-    machines.wait_until_healthy()
+        node.start()
+    rig.wait_until_well()
     wait_for_writes(visitors)
     for visitor in visitors:
         visitor.is_ending.set()
         visitor.join(120)
         require(not visitor.errors, f"{visitor.name} failed: {visitor.errors[:3]}")
-        stored = machines.sql(visitor.stored_sql, "127.0.0.1").split()
+        stored = rig.sql(visitor.stored_sql).split()
         require(sorted(stored) == sorted(visitor.labels), f"{visitor.name} has lost or doubled writes: {set(stored) ^ set(visitor.labels)}")
-        print(f"{visitor.name}: {len(stored)} writes and page views without an error")
     # WordPress logs a failed query, and goes on.
-    require("database error" not in machines.application.log("wordpress").read_text(), "WordPress has logged a database error")
+    require("database error" not in rig.application.log("wordpress").read_text(), "WordPress has logged a database error")
     for line in re.findall(r"(?m)^\d{4}-.*", applications.exceptions.read_text(errors="replace")):
         print(f"MediaWiki has logged: {line[:400]}")
-    machines.command("verify")
-
-
-if __name__ == "__main__":
-    with exit_on_failure("gateway"), site(sys.argv[1]) as created:
-        check(created, Path(sys.argv[2]))
+    rig.command("verify")
+    rig.application.remove_programs()
+    return ", ".join(f"{visitor.name} made {len(visitor.labels)} writes and page views" for visitor in visitors) + " without an error"

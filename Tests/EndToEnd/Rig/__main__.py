@@ -1,0 +1,44 @@
+"""usage: python3 -m Rig SUITE PACKAGES short|long SCENARIO...
+
+scripts/test/rig.sh is the command for users.
+"""
+
+import signal
+import sys
+import time
+from collections.abc import Callable
+from pathlib import Path
+
+from ScriptHarness.checks import CheckError, exit_on_failure
+from ScriptHarness.cluster import ROOT
+from ScriptHarness.rig import Rig, rig
+
+from . import applications, distance, faults, firewall, keepalived, names, operations, oracles, percona, restore, sandbox, upgrade
+
+# A scenario also receives whether this is the long form.
+SCENARIOS: dict[str, Callable[[Rig, bool], str]] = {
+    "sandbox": sandbox.run, "logins": oracles.logins, "names": names.run, "mysqltest": oracles.mysqltest, "drivers": oracles.drivers,
+    "replay": oracles.replay, "faults": faults.run, "applications": applications.run, "percona": percona.run, "restore": restore.run,
+    "firewall": firewall.run, "operations": operations.run, "upgrade": upgrade.run, "keepalived": keepalived.run, "distance": distance.run}
+
+
+@exit_on_failure("rig")
+def main(suite: str, packages: str, form: str, *scenarios: str) -> None:
+    # An exception unwinds the blocks that remove the machines.
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
+    began = time.monotonic()
+    with rig(suite, Path(packages), keep=ROOT / ".build/rig-logs") as machines:
+        machines.create_cluster()
+        print(f"ok set-up ({time.monotonic() - began:.0f} s): {machines.command('--version').strip()} on MariaDB {machines.sql('SELECT VERSION()')}")
+        for name in scenarios:
+            began = time.monotonic()
+            try:
+                result = SCENARIOS[name](machines, form == "long")
+            except OSError as error:
+                raise CheckError(f"FAILED {name}: {error!r}") from error
+            except CheckError as error:
+                raise CheckError(f"FAILED {name}: {error}") from error
+            print(f"ok {name} ({time.monotonic() - began:.0f} s): {result}")
+
+
+main(*sys.argv[1:])

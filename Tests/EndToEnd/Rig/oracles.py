@@ -1,0 +1,52 @@
+"""Points the oracles of the other tiers at the rig's gateway."""
+
+import os
+import random
+
+from Generated import logins as logins_oracle
+from Generated import replay as replay_oracle
+from Generated.testbed import Testbed
+from ScriptHarness.checks import require
+from ScriptHarness.cluster import ROOT
+from ScriptHarness.network import entered
+from ScriptHarness.processes import attempt
+from ScriptHarness.rig import ADMIN_PASSWORD, GATEWAY, OUTSIDE, Rig
+
+SHORT_DRIVERS = ["oracle", "mysqlclient", "sqlalchemy", "django", "client"]
+LONG_DRIVERS = [*SHORT_DRIVERS, "programs", "go", "php", "perl", "node", "aiomysql", "connector"]
+SUITE_SECONDS_MAX = 4 * 3600
+
+
+def logins(rig: Rig, _: bool) -> str:
+    master = rig.master_service()
+    logins_oracle.create_operator(master)
+    return logins_oracle.check(rig.home, master, {"the gateway": GATEWAY})
+
+
+def compare(*arguments: str) -> str:
+    """The script installs what it needs, and then enters the application's network."""
+    with entered(OUTSIDE):
+        code, printed = attempt(ROOT / "scripts/test/compatibility.sh", *arguments, seconds=SUITE_SECONDS_MAX,
+                                env=os.environ | {"DDBNODE": "none", "DDBNODE_RIG_PASSWORD": ADMIN_PASSWORD})
+    (ROOT / f".build/test-rig-{arguments[0]}.log").write_text(printed)
+    require(code == 0, printed[-6000:])
+    return "\n" + printed[max(printed.rfind("\nsuite "), printed.rfind("\nmysqltest through")):].strip()
+
+
+def mysqltest(_: Rig, is_long: bool) -> str:
+    return compare("mysqltest", *([] if is_long else ["--short"]))
+
+
+def drivers(_: Rig, is_long: bool) -> str:
+    return compare(*(LONG_DRIVERS if is_long else [*SHORT_DRIVERS, "--short"]))
+
+
+def replay(rig: Rig, is_long: bool) -> str:
+    rig.grant("marks", r"kill\_%", r"switchover\_%")
+    results = []
+    for seed in [32, *(random.randrange(1000, 1_000_000) for _ in range(3 * is_long))]:
+        print(f"  replay, seed {seed}")
+        results.append(replay_oracle.check(Testbed("ddbnode", rig), seed))
+        for name in rig.sql(r"SHOW DATABASES WHERE `Database` RLIKE '^(kill|switchover)_'", "app").split():
+            rig.sql(f"DROP DATABASE {name}", "app")
+    return "; ".join(results)

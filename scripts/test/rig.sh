@@ -1,0 +1,91 @@
+#!/usr/bin/env bash
+# Tests the package as users run it: under systemd, on machines with DNS names, with TLS and accounts, behind a gateway.
+set -euo pipefail
+# shellcheck source=scripts/lib/common.sh
+source "$(dirname "$0")/../lib/common.sh"
+
+usage() {
+    cat <<TEXT
+usage: scripts/test/rig.sh [--long] [--server 11.8] [--release COMMIT] [scenario ...]
+
+The short form:
+  sandbox        statements that copy or rename files, mariadb-upgrade and the unit's limits; long: PAM
+  logins         every handshake collation, names in other character sets and an expired password, beside a plain server
+  names          failovers and restarts while name servers are silent; long: a name that gets another address
+  mysqltest      some of MariaDB's own test files, beside a plain server; long: all
+  drivers        some tests of drivers, beside a plain server; long: all, in seven languages
+  replay         generated sessions through a power failure and a switchover; long: three more seeds
+  faults         the fault campaign's clients, while machines and services fail; long: 60 more faults; \$SEED repeats a run
+  restore        init --restore after the loss of all machines, with the archive of the scenarios before it
+
+--long adds:
+  applications   WordPress and MediaWiki, while each machine is powered off as the master
+  percona        the manual's commands for pt-online-schema-change
+  firewall       join and doctor find a node port that is closed in one direction
+  operations     the package's files, its upgrade and removal, the watchdog, backups, rotations, a new machine and a second site
+  upgrade        a rolling upgrade from the latest release, and a restore of the archive that both have written
+  keepalived     the manual's example moves a virtual IP
+  distance       a slave without a vote, 40 ms away, delays no commit and causes no election for \$MINUTES (default: 1)
+
+  --server 11.8      uses machines with Debian 13 instead of Debian 12
+  --release COMMIT   tests the packages of that commit instead of this checkout's
+
+It needs root, and the exit code is 77 without it. It keeps Debian roots in ~/.cache/ddbnode, and the logs of a failure in .build/rig-logs.
+
+  \$DDBNODE         a binary to package instead of building one; it must link the Swift runtime statically
+  \$DEBIAN_MIRROR   the Debian mirror (default: debootstrap's)
+TEXT
+}
+
+misused() { printf 'rig.sh: %s\n\n' "$1" >&2; usage >&2; exit 2; }
+
+short=(sandbox logins names mysqltest drivers replay faults restore)
+long=(sandbox logins names mysqltest drivers replay faults applications percona restore firewall operations upgrade keepalived distance)
+form=short suite=bookworm commit='' scenarios=()
+while [ $# -gt 0 ]; do
+    case $1 in
+        -h | --help) usage; exit 0 ;;
+        --long) form=long ;;
+        --server) [ "${2:-}" = 11.8 ] || misused "--server takes 11.8"; suite=trixie; shift ;;
+        --release) [ -n "${2:-}" ] || misused "--release takes a commit"; commit=$2; shift ;;
+        *) [[ " ${long[*]} " == *" $1 "* ]] || misused "there is no scenario $1"; scenarios+=("$1") ;;
+    esac
+    shift
+done
+if [ ${#scenarios[@]} -eq 0 ]; then
+    if [ $form = long ]; then scenarios=("${long[@]}"); else scenarios=("${short[@]}"); fi
+fi
+wants() { [[ " ${scenarios[*]} " == *" $1 "* ]]; }
+[ "$(id -u)" -eq 0 ] || { say "the rig needs root"; exit 77; }
+
+packages+=(python3 git iproute2 systemd-container debootstrap curl)
+if wants applications; then packages+=(php-cli php-mysql php-xml php-mbstring php-intl php-gd php-getid3); fi
+if wants keepalived; then packages+=(keepalived); fi
+if wants percona; then packages+=(percona-toolkit); fi
+install_packages
+unpacked=$root/.build/compatibility/packages
+if wants applications; then
+    [ -e "$unpacked/usr/share/wordpress" ] || unpack_packages "$unpacked" wordpress wordpress-theme-twentytwentythree
+    [ -e "$unpacked/usr/share/mediawiki" ] || unpack_packages "$unpacked" mediawiki mediawiki-classes
+fi
+export PYTHONPATH=$root/Tests:$root/Tests/Support:$root/Tests/EndToEnd
+if wants faults && [ -z "${CAMPAIGN:-}" ]; then
+    build_debug campaign
+    export CAMPAIGN=$root/.build/debug/campaign
+fi
+if [ -n "$commit" ]; then
+    directory=$(python3 -B -c 'import sys, ScriptHarness.releases as r; print(r.release_packages(sys.argv[1]))' "$commit" | tail -n 1)
+else
+    "$root/scripts/package.sh" >/dev/null
+    directory=$root/.build/package
+fi
+if [ $suite = trixie ]; then
+    "$root/scripts/test/debian13.sh" true
+    # The plain servers of the oracles must be of the same series.
+    PATH=$root/Tests/Support/debian13:$PATH
+fi
+
+# The namespaces take the rig's mounts, networks and processes along, however it ends.
+# shellcheck disable=SC2016
+exec unshare --mount --pid --kill-child=TERM --mount-proc sh -c 'for path in /run/netns /run/systemd; do mkdir -p $path && mount -t tmpfs none $path; done; exec "$@"' \
+    sh python3 -B -u -m Rig $suite "$directory" $form "${scenarios[@]}"
