@@ -106,9 +106,12 @@ class Change:
         self.bed.require_nothing_prepared()
 
     def excuses_rebuild(self) -> bool:
-        """MariaDB cannot recover an XA transaction whose master died within it, so that node may need a snapshot."""
+        """MariaDB cannot recover an XA transaction or DDL whose master died within it, so that node may need a snapshot."""
         was_cut = any(trial.interruption and "XA " in trial.script.steps[len(trial.replies)].sql for trial in self.trials)
-        return was_cut and "may disagree about the XA transactions" in self.old_master.log.read_text(errors="replace")
+        racing = [step.sql for trial in self.trials if trial.is_racing and self.kind == "kill" for step in trial.script.steps[trial.pause:]]
+        may_run_ddl = any(word in sql for sql in racing for word in ("CREATE ", "ALTER ", "DROP ", "CALL ", "EXECUTE "))
+        log = self.old_master.log.read_text(errors="replace")
+        return was_cut and "may disagree about the XA transactions" in log or may_run_ddl and "DDL or an account statement may have been" in log
 
     def open_transactions(self) -> str:
         sql = "SELECT ID, DB, trx_state, INFO FROM information_schema.INNODB_TRX JOIN information_schema.PROCESSLIST ON ID = trx_mysql_thread_id"
@@ -179,7 +182,7 @@ def check(bed: Testbed, seed: int) -> str:
             raise
         if change.excuses_rebuild():
             excused.append(change.old_master)
-            results.append("an interrupted XA transaction made the old master rebuild itself")
+            results.append("interrupted XA or DDL made the old master rebuild itself")
         kill = change
     require(not failures, "\n".join(failures))
     bed.require_no_rebuild(excused)

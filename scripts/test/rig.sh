@@ -85,7 +85,10 @@ if [ $suite = trixie ]; then
     PATH=$root/Tests/Support/debian13:$PATH
 fi
 
-# The namespaces take the rig's mounts, networks and processes along, however it ends.
+# The namespaces take the rig's mounts, networks and processes along, however it ends. The shell stays as their first process, which reaps orphans.
 # shellcheck disable=SC2016
-exec unshare --mount --pid --kill-child=TERM --mount-proc sh -c 'for path in /run/netns /run/systemd; do mkdir -p $path && mount -t tmpfs none $path; done; exec "$@"' \
-    sh python3 -B -u -m Rig $suite "$directory" $form "${scenarios[@]}"
+exec unshare --mount --pid --kill-child=TERM --mount-proc sh -ec '
+    for path in /run/netns /run/systemd; do mkdir -p $path; mount -t tmpfs none $path; done
+    "$@" &
+    trap "kill $!; wait $!" TERM INT
+    wait $!' sh python3 -B -u -m Rig $suite "$directory" $form "${scenarios[@]}"

@@ -89,7 +89,8 @@ package final class Authenticator {
     /// Converts a user name to UTF-8, as the database would at a login. Calls `done` with nil if the database does not answer.
     func transcode(_ user: [UInt8], from charset: String, done: @escaping (String?) -> Void) {
         let bytes: String = SQLText.hexLiteral(Array(user.prefix(Self.userNameBytesMax)), in: "binary")
-        lookupConnection.query("SELECT CONVERT(CONVERT(\(bytes) USING \(charset)) USING utf8mb4)") { result in
+        // At a login, the server takes each byte of a binary name for a character.
+        lookupConnection.query("SELECT CONVERT(CONVERT(\(bytes) USING \(charset == "binary" ? "latin1" : charset)) USING utf8mb4)") { result in
             done(try? result.get().firstField ?? String(decoding: user, as: UTF8.self))
         }
     }

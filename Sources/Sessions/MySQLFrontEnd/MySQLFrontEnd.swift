@@ -214,7 +214,7 @@ final class MySQLFrontEnd: ChannelHandler, FrontEnd {
         case .setMultiStatements(let isOn):
             session.allowMultipleStatements(isOn)
             enqueue(.command(.ping), ReplyEncoding(kind: .eofPacket))
-        case .resetConnection: resetSession(then: ReplyEncoding.okPacket, database: session.database)
+        case .resetConnection: resetSession(then: ReplyEncoding.okPacket, database: session.databaseInLoginCharset)
         case .changeUser(let change): changeUser(change)
         case .prepare(let sql): prepare(sql)
         case .execute(let id, _) where mustAwaitPreparation(of: id), .executeBulk(let id, _) where mustAwaitPreparation(of: id):

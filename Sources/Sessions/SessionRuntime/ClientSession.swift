@@ -61,6 +61,8 @@ package final class ClientSession: IterationEndWork {
     package var identity: ClientIdentity { scope.identity }
     package var connectionID: UInt32 { scope.id.rawValue }
     package var database: [UInt8]? { scope.localState.database }
+    /// The name of the database in the character set that a reset restores.
+    package var databaseInLoginCharset: [UInt8]? { scope.localState.database(in: scope.state.loginOptions.charset) }
     package var lexicalMode: LexicalMode {
         let local = statementDriver.localExecutor.connection.lexicalMode
         return inPlace(&scope.state) { $0.lexicalModes(local: local).primary }

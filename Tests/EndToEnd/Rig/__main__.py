@@ -35,7 +35,7 @@ def main(suite: str, packages: str, form: str, *scenarios: str) -> None:
             try:
                 result = SCENARIOS[name](machines, form == "long")
             except OSError as error:
-                raise CheckError(f"FAILED {name}: {error!r}") from error
+                raise CheckError(f"FAILED {name}: {type(error).__name__}: {error}") from error
             except CheckError as error:
                 raise CheckError(f"FAILED {name}: {error}") from error
             print(f"ok {name} ({time.monotonic() - began:.0f} s): {result}")

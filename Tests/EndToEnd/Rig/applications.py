@@ -133,6 +133,6 @@ def run(rig: Rig, _: bool) -> str:
     require("database error" not in rig.application.log("wordpress").read_text(), "WordPress has logged a database error")
     for line in re.findall(r"(?m)^\d{4}-.*", applications.exceptions.read_text(errors="replace")):
         print(f"MediaWiki has logged: {line[:400]}")
-    rig.command("verify")
+    rig.verify()
     rig.application.remove_programs()
     return ", ".join(f"{visitor.name} made {len(visitor.labels)} writes and page views" for visitor in visitors) + " without an error"

@@ -115,5 +115,5 @@ def run(rig: Rig, is_long: bool) -> str:
                 wait(f"a write succeeds after {fault.__name__}", lambda: not rig.sql("UPDATE campaign.held SET n = n + 1", "app"), 60)
                 print(f"  {fault.__name__} of {victim.machine.name}: a write after {time.monotonic() - began:.1f} s")
             rig.wait_until_well()
-    rig.command("verify")
+    rig.verify()
     return f"{len(plan)} faults; " + "; ".join(log.read_text().splitlines()[-1] for log in logs)

@@ -134,7 +134,7 @@ def change_members(rig: Rig) -> None:
     first.machine.run("ddbnode", "switchover", "--site", "b", "--yes")
     spare.shell("ddbnode switchover --site default --yes; ddbnode vote db4 off --yes")
     wait("the nodes have one configuration", lambda: spare.run("ddbnode", "config", "diff"), 30)
-    rig.command("verify")
+    rig.verify()
     first.machine.run("ddbnode", "remove", "db4", "--yes")
 
 

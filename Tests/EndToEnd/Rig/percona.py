@@ -17,5 +17,5 @@ def run(rig: Rig, _: bool) -> str:
         require("Successfully altered" in output(*shlex.split(command)), f"this has failed: {line}")
     counts = rig.sql("SELECT COUNT(*), COUNT(pages), COUNT(isbn) FROM shop.books")
     require(counts.split() == ["20000", "0", "0"], f"the table has {counts}")
-    rig.command("verify")
+    rig.verify()
     return f"{len(lines)} commands have altered the table"

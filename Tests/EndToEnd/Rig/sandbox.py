@@ -68,6 +68,8 @@ def check_pam(rig: Rig) -> None:
 def run(rig: Rig, is_long: bool) -> str:
     check_file_operations(rig)
     check_limits(rig)
+    foreign = [line for line in rig.services[0].log.read_text().splitlines() if not line.startswith("time=") and "ddbnode.service" not in line]
+    require(not foreign, f"the journal has lines that are not the node's: {foreign[:3]}")
     if is_long:
         check_pam(rig)
     return "views, triggers, repairs and mariadb-upgrade work under the unit"

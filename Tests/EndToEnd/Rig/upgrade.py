@@ -42,6 +42,6 @@ def run(rig: Rig, _: bool) -> str:
         rig.command("restart", "--rolling", "--yes")
     rig.application.run("systemctl", "restart", "ddbnode")
     require(not (error := replace_view(rig, 3)), error)
-    rig.command("verify")
+    rig.verify()
     require(not any("rebuilt" in service.log.read_text() for service in rig.services), "a node has rebuilt itself")
     return destroy_and_restore(rig)

@@ -14,8 +14,9 @@ SUBNET = "10.77.0"
 # The namespace of the bridge and the name servers. It has no route to anything else.
 SWITCH = "switch"
 NAME_SERVERS = [f"{SUBNET}.53", f"{SUBNET}.54"]
-# The private cgroup2 mount lets the guest boot on a host that still uses cgroup v1.
-BOOT = 'echo $$ >"$0/cgroup.procs" && exec unshare --cgroup --mount sh -c \'mount -t cgroup2 none /sys/fs/cgroup && exec "$@"\' sh "$@"'
+# The private cgroup2 mount lets the guest boot on a host that still uses cgroup v1. systemd-nspawn takes the cgroup of process 1 for the root.
+BOOT = """echo $$ >"$0/cgroup.procs"
+    exec unshare --cgroup --pid --fork --mount-proc sh -c 'mount -t cgroup2 none /sys/fs/cgroup && exec "$@"' sh "$@" """
 
 
 def children(pid: int) -> list[int]:
@@ -29,6 +30,8 @@ class Machine:
         self.root, self.cgroup = home / name, cgroups / name
         self.container: Child | None = None
         self.leader = 0
+        self.followers: list[Child] = []
+        self.log("ddbnode").touch()
         # Programs of the host that run in this machine's network, and start and end with it.
         self.programs: dict[str, Sequence[object]] = {}
         self.processes: list[Child] = []
@@ -90,17 +93,17 @@ class Machine:
         self.set_link(True)
         options = [f"--bind={source}:{target}" for target, source in self.shares.items()]
         self.container = container = spawn(self.log("console"), [
-            "sh", "-c", BOOT, self.cgroup, "systemd-nspawn", "--quiet", "--boot", "--keep-unit", "--register=no", "--resolv-conf=off",
+            "sh", "-ec", BOOT, self.cgroup, "systemd-nspawn", "--quiet", "--boot", "--keep-unit", "--register=no", "--resolv-conf=off",
             "--link-journal=no", f"--machine={self.name}", f"--directory={self.root}", f"--network-namespace-path=/run/netns/{self.name}", *options])
 
         def find_leader() -> list[int]:
             require(container.poll() is None, self.log("console").read_text(errors="replace")[-500:])
-            return [pid for pid in children(container.pid) if Path(f"/proc/{pid}/comm").read_text() == "systemd\n"]
+            return [pid for nspawn in children(container.pid) for pid in children(nspawn) if Path(f"/proc/{pid}/comm").read_text() == "systemd\n"]
 
         self.leader = wait(f"{self.name} starts systemd", find_leader, 30, 0.05)[0]
         wait(f"{self.name} boots", lambda: self.run("systemctl", "is-active", "basic.target"))
         follower = [*self.entering(), "journalctl", "--boot", "--follow", "--lines=all", "--output=cat", "--unit=ddbnode"]
-        self.follower = spawn(self.log("ddbnode"), follower)
+        self.followers = [spawn(self.log("ddbnode"), follower)]
         for name, command in self.programs.items():
             self.add_program(name, command)
 
@@ -110,10 +113,10 @@ class Machine:
             return
         self.set_link(False)
         (self.cgroup / "cgroup.kill").write_text("1")
-        for process in [self.follower, *self.processes]:
+        for process in self.followers + self.processes:
             kill_group(process)
         self.container.wait(120)
-        self.container, self.processes = None, []
+        self.container, self.followers, self.processes = None, [], []
         wait(f"the processes of {self.name} end", lambda: "populated 0" in (self.cgroup / "cgroup.events").read_text(), 120, 0.02)
         output("find", self.cgroup, "-depth", "-type", "d", "-delete")
         # A machine that boots has no connection and no virtual address.

@@ -144,6 +144,10 @@ class Rig(Cluster):
         """Runs the program as root on a machine whose node runs."""
         return next(service for service in self.services if service.is_running).machine.run("ddbnode", *arguments)
 
+    def verify(self, binary: str = "ddbnode") -> None:
+        master = self.master_service()
+        master.machine.run(binary, "verify", master.directory)
+
     def token(self, *options: str) -> str:
         return str(re.findall(r"ddb[12]:\S+", self.command("token", "create", *options))[0])
 

@@ -39,7 +39,7 @@ package struct ForwardingMachine {
             self.isOnGateway = isOnGateway
             options = session.loginOptions
             isDriver = session.isDriverClient
-            database = session.local.database
+            database = session.local.database(in: session.loginOptions.charset)
         }
     }
 

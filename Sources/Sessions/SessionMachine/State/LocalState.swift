@@ -59,6 +59,8 @@ package struct LocalState {
     package private(set) var isBoundToLogin = false
     package private(set) var hasRunStatement = false
     package internal(set) var database: [UInt8]?
+    /// The server reports a database's name in UTF-8, but reads it in the client's character set. This has both forms if they differ.
+    private var spellings: (reported: [UInt8], typed: [UInt8])?
     /// The value that LAST_INSERT_ID() must have on any connection that the session uses.
     package internal(set) var lastInsertID: UInt64 = 0
     package internal(set) var lastGTID: GTID?
@@ -158,6 +160,16 @@ package struct LocalState {
     }
 
     package mutating func databaseChanged(to name: [UInt8]?) { database = name }
+    package mutating func databaseEntered(_ reported: [UInt8], typed: [UInt8]) {
+        spellings = reported != typed && typed.contains { $0 > 0x7F } ? (reported, typed) : nil
+    }
+
+    /// Returns the name with which a USE in that character set enters the session's database.
+    package func database(in charset: String?) -> [UInt8]? {
+        guard let spellings, spellings.reported == database, charset?.hasPrefix("utf8") == false else { return database }
+        return spellings.typed
+    }
+
     package mutating func insertIDReported(_ id: UInt64) { lastInsertID = id }
     package mutating func committed(_ gtid: GTID) { lastGTID = gtid }
 

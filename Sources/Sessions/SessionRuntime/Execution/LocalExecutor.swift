@@ -119,7 +119,8 @@ final class LocalExecutor: StatementExecutor {
     /// The server accepts a database in such an account's handshake, but no USE before the password is changed. Returns whether it answered.
     private func answerInitialUse(_ statement: LocalStatement) -> Bool {
         guard !scope.localState.hasRunStatement, scope.state.isDriverClient, statement.statement.onlyChangesDatabase,
-            scope.localState.settingsToReplay == nil, let name = statement.classification.database
+            scope.localState.settingsToReplay == nil, let name = statement.classification.database,
+            scope.state.loginOptions.charset?.hasPrefix("utf8") != false || name.allSatisfy({ $0 < 0x80 })
         else { return false }
         if let pinned = connection.pinnedConnection {
             guard pinned.login.isPasswordExpired else { return false }
@@ -186,7 +187,8 @@ final class LocalExecutor: StatementExecutor {
         guard let database = scope.localState.database, lease.connection.session.database != database, !statement.statement.onlyChangesDatabase else {
             return runner.run(statement, lease)
         }
-        lease.query(SQLText.useStatement(database)) { [self] result in
+        let charset: String? = lease.connection.session.clientCharset ?? scope.state.loginOptions.charset
+        lease.query(SQLText.useStatement(scope.localState.database(in: charset) ?? database)) { [self] result in
             // The connection has no database, so the statement that changes the password cannot use a wrong one.
             if connection.hasDeferredDatabase, case .failure(let error) = result, error.number == Self.expiredPasswordErrorNumber {
                 return runner.run(statement, lease)

@@ -418,6 +418,9 @@ struct StatementRunner {
         // Writing the reply may have detected a disconnected client, which ends the lease.
         guard lease.isActive else { return }
         if result.warningCount > 0 { connection.residue.hasDiagnostics = true }
+        if statement.statement.onlyChangesDatabase, let typed = statement.classification.database, let reported = connection.session.database {
+            scope.localState.databaseEntered(reported, typed: typed)
+        }
         executor.sharedReads.recordReadSpeed(from: statement, stream, result)
         recordEffects(of: statement, on: connection)
         if scope.localState.recordSuccess(statement.classification, changedSession: stream.changedSession) { connection.residue.needsReset = true }

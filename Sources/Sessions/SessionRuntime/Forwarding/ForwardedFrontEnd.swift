@@ -52,7 +52,8 @@ final class ForwardedFrontEnd: ChannelHandler, FrontEnd {
 
     func inputEnded() {
         session.inputEnded()
-        if channel.isOpen { channel.closeWhenPeerIsGone() }
+        // A node never half-closes. Its client is gone, and must not keep waiting for a lock that others want.
+        if channel.isOpen { channel.close() }
     }
 
     func outputDrained() { session.sendBufferDrained() }
