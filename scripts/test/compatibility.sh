@@ -70,7 +70,8 @@ kept=$root/.build/compatibility
 modules=(pytest 'SQLAlchemy==2.1.*' 'Django==5.2.*' 'PyMySQL==1.1.*' mysqlclient)
 if wants aiomysql; then modules+=(aiomysql uvloop); fi
 if wants connector; then modules+=(mariadb); fi
-if wants oracle; then modules+=(mysql-connector-python); fi
+# The C extension of later releases needs a newer OpenSSL than Debian 12 has.
+if wants oracle; then modules+=('mysql-connector-python==9.5.*'); fi
 if wants frameworks; then modules+=('alembic==1.*'); fi
 [ -x "$kept/python/bin/pip" ] || python3 -m venv "$kept/python"
 # Some take minutes to compile.

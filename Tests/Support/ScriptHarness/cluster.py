@@ -126,9 +126,13 @@ class Cluster:
         """Starts another node. The first one bootstraps the cluster."""
         settings = {**self.settings, **({"replication": {"snapshotAfterTransactions": 0}} if by_snapshot else {})}
         node = Node(self.home, len(self.nodes) + 1, binary, self.master() if self.nodes else None, settings)
-        node.may_chown = self.may_chown
         self.nodes.append(node)
         node.start().wait_until_serving()
+        # As root, mariadb-install-db needs chown, so only the second start is without it.
+        if not self.may_chown:
+            node.stop()
+            node.may_chown = False
+            node.start().wait_until_serving()
         require(not by_snapshot or node.took_snapshot(), f"node {node.number} took no snapshot")
         return node
 
