@@ -3,24 +3,26 @@
 set -euo pipefail
 source "$(dirname "$0")/lib/common.sh"
 
-default_parts='backup:manual backup:stores migration:manual migration:adopt'
-# The unit and component suites that try thousands of generated inputs.
-exhaustive='Simulation|BrokenRule|Fuzz|HostilePackets|StandingDecision|WholeGroups|Archive|JournalDamage'
+default_parts='backup:manual backup:stores-access migration:manual migration:adopt'
+# The unit and component suites that try thousands of generated inputs, or start many servers.
+exhaustive='Simulation|BrokenRule|Fuzz|HostilePackets|Packet|StandingDecision|WholeGroups|Archive|JournalDamage'
+exhaustive+='|Snapshot|PrivateServer|ServerProblem|LocalBinlogServer|BinlogReader'
 
 usage() {
     cat <<TEXT
-usage: scripts/test.sh [--all] [--server 11.8] [tier ...]
+usage: scripts/test.sh [--all] [--no-skips] [--server 11.8] [tier ...]
        scripts/test.sh --only PATTERN
 
 The default tiers run every feature end to end at least once:
   lint        swift format, shellcheck, ruff and mypy
-  unit        Tests/Unit: state machines, parsers and golden files, without servers; unit:MODULE builds and runs only that module's tests
+  unit        Tests/Unit: state machines, parsers and golden files, without servers; unit:MODULE builds and runs only that module's tests,
+              without its exhaustive ones
   component   Tests/Component: single modules on real sockets, disks and mariadbd processes; component:MODULE does the same
   smoke       one test of Tests/Cluster for each feature, on whole clusters of real processes
   $default_parts
 
 --all adds these, of which .ci/run names a fixed selection:
-  exhaustive  the simulator's seeds, and the other unit and component suites that try thousands of generated inputs
+  exhaustive  the simulator's seeds, the unit and component suites with thousands of inputs or many servers, and the tests of test tools
   cluster     the other tests of the suites that extend ClusterTier
   long        the suites that extend LongTier: rare faults and limits; long:SUITE runs one
   faults      Tests/Faults, short: a cluster under faults, and a check of all that clients were told
@@ -41,6 +43,7 @@ The default tiers run every feature end to end at least once:
   fuzz        a minute for each parser of what comes from outside
 
   --only PATTERN  builds and runs only the Swift tests whose module, suite or name matches, such as WitnessTests or 'retention keeps'
+  --no-skips      fails if this machine cannot run a tier, instead of reporting it as skipped
   --server 11.8   runs the component tier and all cluster tests, or the one of component and cluster that is named, on MariaDB 11.8
 
 The scripts in scripts/test/ run one tier with more options. Each has --help.
@@ -77,8 +80,8 @@ build() {
     ! grep -E -A 6 '^(/|macro expansion).*: warning: ' .build/build.log >&2 || fail "the compiler has warned"
 }
 
-# usage: test_targets DIRECTORY   Prints the names of the test targets below Tests/DIRECTORY.
-test_targets() { find "Tests/$1" -type d -name '*Tests' -printf '%f\n'; }
+# usage: test_targets DIRECTORY   Prints the names of the test targets below Tests/DIRECTORY, without those in its folder Tools.
+test_targets() { find "Tests/$1" -path "Tests/$1/Tools" -prune -o -type d -name '*Tests' -printf '%f\n'; }
 
 # Prints the test targets whose name or source matches the pattern. If there are none, the pattern may still match the ID of any test.
 matching_targets() {
@@ -217,7 +220,7 @@ part() {
         11.8-component) targets "$1" "^($(test_targets Component | paste -sd'|'))\\." '' scripts/test/debian13.sh ;;
         unit | component) targets "$1" "^($(test_targets "${1^}" | paste -sd'|'))\\." "$slow" ;;
         unit:* | component:*) targets "$1" "^${1#*:}Tests\\." "$slow" ;;
-        exhaustive) targets "$1" "$slow" '' ;;
+        exhaustive) targets "$1" "$slow|^($(test_targets Unit/Tools | paste -sd'|'))\\." '' ;;
         upgrade | upgrade:*) report "$1" 4 ;;
         backup | migration) say "== $1"; DDBNODE=$root/.build/debug/ddbnode "scripts/test/$1.sh" ;;
         backup:* | migration:*) report "$1" 1 ;;
@@ -249,7 +252,7 @@ leave_running() {
             wait "$pid" || status=$?
             case $status in
                 0) passed+=("${running[$pid]}"); say "== ${running[$pid]} has passed, $SECONDS s from the start" ;;
-                77) skipped+=("${running[$pid]}") ;;
+                77) if [ -n "$may_skip" ]; then skipped+=("${running[$pid]}"); else failed+=("${running[$pid]}"); fi ;;
                 *) failed+=("${running[$pid]}") ;;
             esac
             unset "running[$pid]"
@@ -281,19 +284,21 @@ default="lint unit component smoke $default_parts"
 all='lint unit component smoke exhaustive cluster long faults generated backup migration upgrade rig suite drivers capture benchmark options 11.8 release'
 all+=' deployment watching fuzz'
 misused() { printf 'test.sh: %s\n\n' "$1" >&2; usage >&2; exit 2; }
-tiers= server= pattern= long_suites=
+tiers= server= pattern= long_suites= may_skip=yes
 while [ $# -gt 0 ]; do
     case $1 in
         -h | --help) usage; exit 0 ;;
         --all) tiers+=" $all" ;;
         --server) [ "${2:-}" = 11.8 ] || misused "--server takes 11.8; without it, the tests use the installed server"; server=11.8-; shift ;;
-        --only) [ -n "${2:-}" ] || misused "--only takes a pattern"; tiers+=" only" pattern=$2; shift ;;
+        --no-skips) may_skip= ;;
+        --only) [ -n "${2:-}" ] && [ -z "$pattern" ] || misused "--only takes one pattern; join several with |"; tiers+=" only" pattern=$2; shift ;;
         unit:?* | component:?*)
             tier=${1%:*} module=${1#*:}
             test_targets "${tier^}" | grep -xF "${module%Tests}Tests" >/dev/null || misused "Tests/${tier^} has no tests of a module $module"
             tiers+=" $tier:${module%Tests}" ;;
         long:?*)
-            grep -rlx 'extension LongTier {' Tests/Cluster | grep -F "/${1#*:}.swift" >/dev/null || misused "no suite ${1#*:} extends LongTier"
+            find Tests/Cluster -name '*.swift' -exec sed -sn '/^extension LongTier {/,/^}/p' {} + | grep -F "struct ${1#*:} " >/dev/null ||
+                misused "no suite ${1#*:} extends LongTier"
             tiers+=" long:" long_suites+=${long_suites:+|}${1#*:} ;;
         backup:?* | migration:?* | generated:?* | upgrade:latest | rig:short) tiers+=" $1" ;;
         *) [[ " $all " == *" $1 "* ]] || misused "there is no tier $1"; tiers+=" $1" ;;
@@ -313,7 +318,7 @@ for name in $tiers; do
         lint | smoke | cluster | long | long: | 11.8 | release) ;;
         unit | component | exhaustive | unit:* | component:* | only) compiled+=("$server$name") ;;
         # These measure times or use all cores.
-        backup | migration | backup:faults* | backup:speed | backup:stores-* | migration:faults | deployment | rig* | watching | fuzz) alone+=("$name") ;;
+        backup | migration | backup:faults* | backup:speed | backup:stores-outage | backup:stores-idle | backup:stores-day | migration:faults | deployment | rig* | watching | fuzz) alone+=("$name") ;;
         *) scripted+=("$name") ;;
     esac
     case $name in

@@ -54,7 +54,7 @@ build_debug() {
         fail "the build failed"
     }
     # The compiler reports a warning again only if it compiles that file again.
-    sed -nE 's/^(\/[^:]*\.swift):[0-9:]+ warning: .*/\1/p' "$root/.build/build.log" | xargs -r -d '\n' touch -c
+    sed -nE 's/^(\/[^:]*\.swift):[0-9:]+ (warning: |note: expanded code).*/\1/p' "$root/.build/build.log" | xargs -r -d '\n' touch -c
 }
 
 # Builds the release binary, unless $DDBNODE names one.

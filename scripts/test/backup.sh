@@ -12,6 +12,7 @@ usage: scripts/test/backup.sh [part ...]
   recovery, recovery-s3
                       a destroyed production cluster that init --restore and join bring back, and a clone
   stores              a private CA, virtual hosts, encryption headers, expiring credentials, a locked bucket and a continued restore
+  stores-access       backup enable with a profile's region, and with a change of the store's encryption
   stores-outage       a base backup and a restore through an outage of 70 s
   stores-idle         the requests of an idle cluster, counted for five minutes
   stores-day          the requests and the time for restoring a day of one-second segments
@@ -31,7 +32,7 @@ instead of building one.
 TEXT
 }
 
-all=(manual recovery stores damage replay faults tables survivors disks manual-s3 recovery-s3 faults-s3 listing stores-{outage,idle,day} {manual,recovery,tables}-11.8)
+all=(manual recovery stores damage replay faults tables survivors disks manual-s3 recovery-s3 faults-s3 listing stores-{access,outage,idle,day} {manual,recovery,tables}-11.8)
 for part in "$@"; do
     case $part in -h | --help) usage; exit 0 ;; esac
     [[ " ${all[*]} speed " == *" $part "* ]] || { printf 'backup.sh: there is no part %s\n\n' "$part" >&2; usage >&2; exit 2; }

@@ -1,4 +1,5 @@
 # Scrapes the local cluster and a gateway: prometheus --config.file Docs/Examples/prometheus/prometheus.yml
+# This starts the gateway: ddbnode --role gateway --master 127.0.0.1:7001
 global:
   scrape_interval: 5s
   evaluation_interval: 5s

@@ -80,12 +80,9 @@ struct ServerSupervisor {
         // Also remove the socket of a killed server, which would make the server appear to be running.
         defer { for path in secrets + [paths.socket, paths.secretOptionsFile] { unlink(path) } }
         unlink(paths.socket)
-        // The server looks up the name of each client address that it has not cached. By default, each silent name server would hold that
-        // login for 10 s, which is longer than a client waits for a new master.
-        let resolverOptions: String = ProcessEnvironment.all["RES_OPTIONS"] ?? "timeout:1"
         let server: ServerProcess = try ServerProcess(
             MariaDBPrograms(server: options.program), arguments, secretsOf: options.operatorSettings, secretsFile: paths.secretOptionsFile,
-            variables: ["RES_OPTIONS": resolverOptions], in: paths.dataDirectory, log: log)
+            in: paths.dataDirectory, log: log)
         let child: ChildProcess = server.child
         onEvent(.starting(pid: child.pid))
         switch server.waitUntilReady(socket: paths.socket, stop: stopRequest, silenceMs: options.startTimeoutMs) {

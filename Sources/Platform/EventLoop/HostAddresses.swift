@@ -14,6 +14,8 @@ package final class HostAddresses: Sendable {
         case lookUpFirst
         /// A lookup begins only if no address is known.
         case lastKnown
+        /// Only a lookup counts. This is for a database, whose identity is not checked.
+        case current
     }
 
     private struct Entry {
@@ -62,6 +64,10 @@ package final class HostAddresses: Sendable {
         let isNumeric: Bool = Self.isNumeric(host)
         let known: [String] = isNumeric ? [host] : lastAddresses(of: host)
         let promise: LoopPromise<Answer> = loop.makePromise(done)
+        if policy == .current, !isNumeric {
+            _ = beginLookup(of: host) { [self] result in promise.fulfill(lastError(of: host).map { .failure($0) } ?? result) }
+            return
+        }
         guard known.isEmpty || !isNumeric && policy == .lookUpFirst else { return promise.fulfill(.success(known)) }
         let isAnswered: Mutex<Bool> = Mutex(false)
         let answer: @Sendable (Answer) -> Void = { result in

@@ -179,9 +179,9 @@ package final class Encryption: Sendable {
     /// The key and the certificates presented to clients, or nil if there are none.
     package var clientIdentity: TLSIdentity? { state.withLock { $0.clientTLS?.identity } }
 
-    /// The period in which all certificates presented to clients are valid, in seconds since 1970. It is nil if there are none.
+    /// The period in which the certificate presented to clients and its issuer are valid, in seconds since 1970. It is nil if there are none.
     package var certificateValidity: (start: Int, end: Int)? { state.withLock(\.certificateValidity) }
 
-    /// The time until the first of the certificates presented to clients expires, or nil if there are none.
+    /// The time until that period ends, or nil if there are none.
     package var secondsUntilExpiry: Int? { certificateValidity.map { $0.end - time(nil) } }
 }

@@ -35,9 +35,9 @@ package struct TLSIdentity: Sendable, Equatable {
         return found
     }
 
-    /// The period in which every certificate of the chain is valid, in seconds from now.
+    /// The period in which the leaf and its issuer are valid, in seconds from now. Clients ignore an expired cross-signed root further on.
     var validity: (start: Int, end: Int) {
-        let chain: [Certificate] = (try? Certificate.parseAll(in: certificates)) ?? []
+        let chain: [Certificate] = Array(((try? Certificate.parseAll(in: certificates)) ?? []).prefix(2))
         return (chain.map(\.secondsUntilValidity).max() ?? 0, chain.map(\.secondsUntilExpiry).min() ?? -1)
     }
 

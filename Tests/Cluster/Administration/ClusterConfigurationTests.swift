@@ -41,6 +41,20 @@ private struct Setup {
 extension ClusterTier {
     /// An operator changes a cluster from `init` and `join` without editing a file.
     @Suite struct ClusterConfigurationTests {
+        @Test func `a setting and a new secret reach every node`() throws {
+            try Machines.run { machines in
+                let setup = Setup(machines: machines)
+                try setup.initialize()
+                try setup.join(2)
+                try waitUntil("it follows", within: 120) { machines.shell("ddbnode console n2/ -e .status").output.contains("All is well") }
+                setup.succeed("config set n2/ limits.statementMs 30000", saying: "in effect on nodes 1 and 2")
+                try machines.succeed("ddbnode console n1/ -e '.config get' --format tsv | grep -P '^limits.statementMs\\t30000'")
+                try machines.succeed("cp -p n1.secret old.secret")
+                setup.succeed("rotate secret n2/", saying: "The cluster has a new secret.")
+                try machines.succeed("cmp n1.secret n2.secret && ! cmp -s n1.secret old.secret")
+            }
+        }
+
         @Test func `settings, backups and rotations reach every node, and a writer behind a gateway sees no error`() throws {
             try Machines.run { machines in
                 let setup = Setup(machines: machines)

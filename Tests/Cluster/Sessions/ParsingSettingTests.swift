@@ -10,6 +10,25 @@ extension ClusterTier {
             return driver
         }
 
+        /// The switchover makes the node prepare the statements again. In latin1, the name `é` has other bytes than the server reports.
+        @Test func `a prepared statement never runs in another database than its own`() throws {
+            try Cluster.runWithSchema(["CREATE TABLE t SELECT 1 AS v"]) { cluster in
+                let sessions = try ["é", "gone"].map { name in
+                    let setup = ["SET NAMES latin1", "CREATE DATABASE `\(name)`", "USE `\(name)`", "CREATE TABLE t SELECT 1 AS v"]
+                    let driver = try session(cluster.master, setup)
+                    let statement = try driver.prepare("DELETE FROM t")
+                    try driver.run("USE d")
+                    return (driver: driver, delete: statement)
+                }
+                try Driver(cluster.master).run("DROP DATABASE gone")
+                try cluster.switchOver(to: cluster.slave(1))
+                try sessions[0].delete.run()
+                #expect(throws: DriverError.self) { try sessions[1].delete.run() }
+                #expect(try sessions[0].driver.run("SELECT COUNT(*) FROM `é`.t") == ["0"])
+                for (driver, _) in sessions { #expect(try driver.run("SELECT DATABASE(), COUNT(*) FROM t FOR UPDATE") == ["d|1"]) }
+            }
+        }
+
         @Test func `a prepared statement keeps its meaning, or is refused`() throws {
             let changes = [
                 ("SET sql_mode = 'PIPES_AS_CONCAT'", "SELECT 0 || 1", "SET sql_mode = ''", "01"),

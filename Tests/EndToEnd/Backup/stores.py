@@ -1,7 +1,7 @@
-"""usage: stores.py [outage | idle | day]
+"""usage: stores.py [access | outage | idle | day]
 
 Checks a node against a store on loopback. Without an argument: a private CA, virtual hosts, encryption headers, expiring credentials, a
-bucket that refuses deletions, a profile's region, a change of encryption, and a restore that continues after a failure.
+bucket that refuses deletions, and a restore that continues after a failure.
 """
 
 import contextlib
@@ -273,7 +273,7 @@ def day(home: Path) -> None:
 
 
 PARTS: dict[str, list[Callable[[Path], None]]] = {
-    "": [private_store, changed_access, expiring_credentials, continued_restore], "outage": [outage], "idle": [idle], "day": [day]}
+    "": [private_store, expiring_credentials, continued_restore], "access": [changed_access], "outage": [outage], "idle": [idle], "day": [day]}
 with exit_on_failure("stores"), tempfile.TemporaryDirectory(prefix="ddbstores-") as scratch:
     for check in PARTS["".join(sys.argv[1:])]:
         check(Path(scratch))

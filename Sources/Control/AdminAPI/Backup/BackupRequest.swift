@@ -39,7 +39,7 @@ package enum BackupRequest: Equatable, Sendable {
                 TableRestoreRequest(
                     table: QualifiedName(database: fields["database"] ?? "", table: fields["table"] ?? ""),
                     copy: QualifiedName(database: fields["new_database"] ?? "", table: fields["new_table"] ?? ""),
-                    target: RestoreTarget(message: fields["target"] ?? "", parseTime), history: fields["history"],
+                    target: RestoreTarget(message: fields["target"] ?? fields["target_with_skips"] ?? "", parseTime), history: fields["history"],
                     skipped: (fields["skipped"] ?? "").split(separator: ",").compactMap { GTID($0) }))
         }
     }
@@ -60,7 +60,8 @@ package enum BackupRequest: Equatable, Sendable {
             let fields: KeyValuePairs<String, String?> = [
                 "database": request.table.database, "table": request.table.table,
                 "new_database": request.copy.database, "new_table": request.copy.table,
-                "target": request.target?.message, "history": request.history,
+                // Release 0.3.0 would ignore `skipped`, but refuses a request without `target`.
+                request.skipped.isEmpty ? "target" : "target_with_skips": request.target?.message, "history": request.history,
                 "skipped": request.skipped.isEmpty ? nil : request.skipped.map(\.description).joined(separator: ","),
             ]
             return .backup(.restoreTable, message: CommandMessage.encode(fields: fields))

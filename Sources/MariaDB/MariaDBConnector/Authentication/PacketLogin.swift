@@ -48,7 +48,7 @@ final class PacketLogin: ChannelHandler {
         case .socket(let path):
             do throws(SystemError) { startChannel(try LocalSocket.connect(path)) } catch { finish(.failure(.unreachable(path, error.reason))) }
         case .tcp(let host, let port):
-            dialer = Dialer(loop, for: self, host: host, port: port, timeoutMs: target.connectTimeoutMs) { this, result in
+            dialer = Dialer(loop, for: self, host: host, port: port, .current, timeoutMs: target.connectTimeoutMs) { this, result in
                 this.dialer = nil
                 switch result {
                 case .success(let descriptor): this.startChannel(descriptor)

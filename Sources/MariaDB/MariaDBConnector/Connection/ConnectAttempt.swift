@@ -61,7 +61,7 @@ package final class ConnectAttempt {
         switch target.endpoint {
         case .socket: logIn([target.endpoint])
         case .tcp(let host, let port):
-            HostAddresses.shared.resolve(host, .lookUpFirst, on: loop) { result in
+            HostAddresses.shared.resolve(host, .current, on: loop) { result in
                 guard self.done != nil else { return }
                 switch result {
                 case .success(let addresses): self.logIn(addresses.map { .tcp(host: $0, port: port) }[...])

@@ -127,10 +127,20 @@ extension MariaDBConnection {
     private func sendPipelinedPrepare(_ key: PreparedStatementCache.Key, _ sink: any ResultSink<DatabaseError>) -> ServerPreparedStatement {
         let statement = ServerPreparedStatement(key)
         let here = session.database
-        if let schema = key.database, schema != here { query(SQLText.useStatement(schema)) { _ in } }
+        if let schema = key.database, schema != here { sendPipelinedUse(schema) }
         send(Command.prepare, key.sql, .preparation(statement), IgnoredReply())
-        if let here, let schema = key.database, schema != here { query(SQLText.useStatement(here)) { _ in } }
+        if let here, let schema = key.database, schema != here { sendPipelinedUse(here) }
         return statement
+    }
+
+    /// Enters a database whose name the server has reported, which it does in UTF-8.
+    private func sendPipelinedUse(_ schema: [UInt8]) {
+        // If the second USE fails, the statements behind it must not find the tables of the former database.
+        query("USE information_schema") { _ in }
+        let charset: String? = schema.allSatisfy { $0 < 0x80 } ? nil : session.clientCharset ?? target.account.options.charset
+        if charset != nil { query("SET character_set_client=utf8mb4") { _ in } }
+        query(SQLText.useStatement(schema)) { _ in }
+        if let charset { query("SET character_set_client=\(charset)") { _ in } }
     }
 
     private func cacheKey(_ sql: [UInt8], in schema: [UInt8]?) -> PreparedStatementCache.Key {

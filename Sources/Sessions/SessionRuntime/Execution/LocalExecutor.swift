@@ -119,13 +119,13 @@ final class LocalExecutor: StatementExecutor {
     /// The server accepts a database in such an account's handshake, but no USE before the password is changed. Returns whether it answered.
     private func answerInitialUse(_ statement: LocalStatement) -> Bool {
         guard !scope.localState.hasRunStatement, scope.state.isDriverClient, statement.statement.onlyChangesDatabase,
-            scope.localState.settingsToReplay == nil, let name = statement.classification.database,
-            scope.state.loginOptions.charset?.hasPrefix("utf8") != false || name.allSatisfy({ $0 < 0x80 })
+            scope.localState.settingsToReplay == nil, let name = statement.classification.database
         else { return false }
+        let isUTF8: Bool = scope.state.loginOptions.charset?.hasPrefix("utf8") != false || name.allSatisfy { $0 < 0x80 }
         if let pinned = connection.pinnedConnection {
             guard pinned.login.isPasswordExpired else { return false }
             connection.hasDeferredDatabase = true
-        } else if scope.localState.isBoundToLogin || !environment.pool.wasRecentlyUsed(in: name, connection.loginAccount) {
+        } else if scope.localState.isBoundToLogin || !isUTF8 || !environment.pool.wasRecentlyUsed(in: name, connection.loginAccount) {
             return false
         }
         scope.localState.databaseChanged(to: name)

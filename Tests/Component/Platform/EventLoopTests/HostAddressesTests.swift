@@ -55,5 +55,7 @@ struct HostAddressesTests {
             #expect(try await resolve(addresses, "db1") == expected)
         }
         try await until("the failure is recorded") { addresses.lastError(of: "db1") != nil }
+        server.reply(failure)
+        #expect(try await resolve(addresses, "db1", .current) == nil)
     }
 }
