@@ -106,12 +106,14 @@ class Change:
         self.bed.require_nothing_prepared()
 
     def excuses_rebuild(self) -> bool:
-        """MariaDB cannot recover an XA transaction or DDL whose master died within it, so that node may need a snapshot."""
+        """MariaDB cannot recover XA, DDL or a non-transactional write whose master died within it, so that node may need a snapshot."""
         was_cut = any(trial.interruption and "XA " in trial.script.steps[len(trial.replies)].sql for trial in self.trials)
         racing = [step.sql for trial in self.trials if trial.is_racing and self.kind == "kill" for step in trial.script.steps[trial.pause:]]
         may_run_ddl = any(word in sql for sql in racing for word in ("CREATE ", "ALTER ", "DROP ", "CALL ", "EXECUTE "))
         log = self.old_master.log.read_text(errors="replace")
-        return was_cut and "may disagree about the XA transactions" in log or may_run_ddl and "DDL or an account statement may have been" in log
+        causes = {"may disagree about the XA transactions": was_cut, "DDL or an account statement may have been": may_run_ddl,
+                  "Cannot truncate the binary log": bool(racing)}
+        return any(is_possible and message in log for message, is_possible in causes.items())
 
     def open_transactions(self) -> str:
         sql = "SELECT ID, DB, trx_state, INFO FROM information_schema.INNODB_TRX JOIN information_schema.PROCESSLIST ON ID = trx_mysql_thread_id"
@@ -182,7 +184,7 @@ def check(bed: Testbed, seed: int) -> str:
             raise
         if change.excuses_rebuild():
             excused.append(change.old_master)
-            results.append("interrupted XA or DDL made the old master rebuild itself")
+            results.append("a write that MariaDB cannot roll back made the old master rebuild itself")
         kill = change
     require(not failures, "\n".join(failures))
     bed.require_no_rebuild(excused)
