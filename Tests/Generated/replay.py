@@ -106,14 +106,9 @@ class Change:
         self.bed.require_nothing_prepared()
 
     def excuses_rebuild(self) -> bool:
-        """MariaDB cannot recover XA, DDL or a non-transactional write whose master died within it, so that node may need a snapshot."""
+        """MariaDB cannot recover an XA transaction whose master died within it, so that node may need a snapshot."""
         was_cut = any(trial.interruption and "XA " in trial.script.steps[len(trial.replies)].sql for trial in self.trials)
-        racing = [step.sql for trial in self.trials if trial.is_racing and self.kind == "kill" for step in trial.script.steps[trial.pause:]]
-        may_run_ddl = any(word in sql for sql in racing for word in ("CREATE ", "ALTER ", "DROP ", "CALL ", "EXECUTE "))
-        log = self.old_master.log.read_text(errors="replace")
-        causes = {"may disagree about the XA transactions": was_cut, "DDL or an account statement may have been": may_run_ddl,
-                  "Cannot truncate the binary log": bool(racing)}
-        return any(is_possible and message in log for message, is_possible in causes.items())
+        return was_cut and "may disagree about the XA transactions" in self.old_master.log.read_text(errors="replace")
 
     def open_transactions(self) -> str:
         sql = "SELECT ID, DB, trx_state, INFO FROM information_schema.INNODB_TRX JOIN information_schema.PROCESSLIST ON ID = trx_mysql_thread_id"
@@ -165,7 +160,8 @@ class Change:
                 f"with {racing} running during the change")
 
 
-def check(bed: Testbed, seed: int) -> str:
+def check(bed: Testbed, seed: int, may_rebuild_killed_master: bool = False) -> str:
+    """The last argument is for a master that racing sessions reach until it dies. It may then have a write that MariaDB cannot roll back."""
     dice = Random(f"replay {seed}")
     scripts = [generate(dice, number) for number in range(SCRIPTS + BUNDLED_SCRIPTS)]
     results, failures, excused = [], [], []
@@ -184,7 +180,9 @@ def check(bed: Testbed, seed: int) -> str:
             raise
         if change.excuses_rebuild():
             excused.append(change.old_master)
-            results.append("a write that MariaDB cannot roll back made the old master rebuild itself")
+            results.append("an interrupted XA transaction made the old master rebuild itself")
+        elif kind == "kill" and may_rebuild_killed_master:
+            excused.append(change.old_master)
         kill = change
     require(not failures, "\n".join(failures))
     bed.require_no_rebuild(excused)

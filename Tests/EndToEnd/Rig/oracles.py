@@ -46,7 +46,7 @@ def replay(rig: Rig, is_long: bool) -> str:
     results = []
     for seed in [32, *(random.randrange(1000, 1_000_000) for _ in range(3 * is_long))]:
         print(f"  replay, seed {seed}")
-        results.append(replay_oracle.check(Testbed("ddbnode", rig), seed))
+        results.append(replay_oracle.check(Testbed("ddbnode", rig), seed, may_rebuild_killed_master=True))
         for name in rig.sql(r"SHOW DATABASES WHERE `Database` RLIKE '^(kill|switchover)_'", "app").split():
             rig.sql(f"DROP DATABASE {name}", "app")
     return "; ".join(results)

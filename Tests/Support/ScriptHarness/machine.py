@@ -108,9 +108,10 @@ class Machine:
             self.add_program(name, command)
 
     def power_off(self) -> None:
-        """The link goes first, so that no peer learns of the end from a closed connection."""
+        """The processes stop at once, and end only without a link, so that no peer learns of the end from a closed connection."""
         if not self.container:
             return
+        (self.cgroup / "cgroup.freeze").write_text("1")
         self.set_link(False)
         (self.cgroup / "cgroup.kill").write_text("1")
         for process in self.followers + self.processes:
