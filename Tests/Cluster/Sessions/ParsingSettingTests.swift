@@ -23,7 +23,7 @@ extension ClusterTier {
                 try Driver(cluster.master).run("DROP DATABASE gone")
                 try cluster.switchOver(to: cluster.slave(1))
                 try sessions[0].delete.run()
-                #expect(throws: DriverError.self) { try sessions[1].delete.run() }
+                #expect(#expect(throws: DriverError.self) { try sessions[1].delete.run() }?.number == 1049)
                 #expect(try sessions[0].driver.run("SELECT COUNT(*) FROM `é`.t") == ["0"])
                 for (driver, _) in sessions { #expect(try driver.run("SELECT DATABASE(), COUNT(*) FROM t FOR UPDATE") == ["d|1"]) }
             }

@@ -76,7 +76,8 @@ class Drivers:
         settings = {"host": "127.0.0.1", "port": port, "user": USER, "password": PASSWORD, "database": "test", "default-character-set": "utf8mb4"}
         file = self.home / f"mysqlclient-{port}.cnf"
         file.write_text("[MySQLdb-tests]\n" + "".join(f"{key}={value}\n" for key, value in settings.items()))
-        return self.pytest(["tests"], port, self.source("mysqlclient==2.*"), TESTDB=str(file))
+        # These test the driver's own lock with a race between two threads, whose outcome does not depend on the server.
+        return self.pytest(["tests", "-k", "not concurrent_use_raises"], port, self.source("mysqlclient==2.*"), TESTDB=str(file))
 
     def connector(self, port, servers):
         """MariaDB's own for Python."""

@@ -27,7 +27,7 @@ def main(suite: str, packages: str, form: str, *scenarios: str) -> None:
     # An exception unwinds the blocks that remove the machines.
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
     began = time.monotonic()
-    with rig(suite, Path(packages), keep=ROOT / ".build/rig-logs") as machines:
+    with rig(suite, Path(packages), keep=ROOT / ".build/rig-logs" / suite) as machines:
         machines.create_cluster()
         print(f"ok set-up ({time.monotonic() - began:.0f} s): {machines.command('--version').strip()} on MariaDB {machines.sql('SELECT VERSION()')}")
         for name in scenarios:

@@ -23,22 +23,27 @@ def logins(rig: Rig, _: bool) -> str:
     return logins_oracle.check(rig.home, master, {"the gateway": GATEWAY})
 
 
-def compare(*arguments: str) -> str:
-    """The script installs what it needs, and then enters the application's network."""
-    with entered(OUTSIDE):
-        code, printed = attempt(ROOT / "scripts/test/compatibility.sh", *arguments, seconds=SUITE_SECONDS_MAX,
-                                env=os.environ | {"DDBNODE": "none", "DDBNODE_RIG_PASSWORD": ADMIN_PASSWORD})
-    (ROOT / f".build/test-rig-{arguments[0]}.log").write_text(printed)
-    require(code == 0, printed[-6000:])
+def compare(rig: Rig, name: str, *arguments: str) -> str:
+    """The script installs what it needs, and then enters the application's network. Its log shows the progress."""
+    log = ROOT / f".build/test-rig-{rig.suite}-{name}.log"
+    with entered(OUTSIDE), log.open("wb") as file:
+        code, _ = attempt(ROOT / "scripts/test/compatibility.sh", *arguments, seconds=SUITE_SECONDS_MAX, stdout=file,
+                          env=os.environ | {"DDBNODE": "none", "DDBNODE_RIG_PASSWORD": ADMIN_PASSWORD})
+    printed = log.read_text(errors="replace")
+    require(code == 0, f"{log} ends with:\n{printed[-6000:]}")
     return "\n" + printed[max(printed.rfind("\nsuite "), printed.rfind("\nmysqltest through")):].strip()
 
 
-def mysqltest(_: Rig, is_long: bool) -> str:
-    return compare("mysqltest", *([] if is_long else ["--short"]))
+def mysqltest(rig: Rig, is_long: bool) -> str:
+    """$ONLY is a regular expression that selects files."""
+    selection = ["--only", os.environ["ONLY"]] if "ONLY" in os.environ else [] if is_long else ["--short"]
+    return compare(rig, "mysqltest", "mysqltest", *selection)
 
 
-def drivers(_: Rig, is_long: bool) -> str:
-    return compare(*(LONG_DRIVERS if is_long else [*SHORT_DRIVERS, "--short"]))
+def drivers(rig: Rig, is_long: bool) -> str:
+    """$DRIVERS names the suites."""
+    suites = os.environ.get("DRIVERS", "").split() or (LONG_DRIVERS if is_long else SHORT_DRIVERS)
+    return compare(rig, "drivers", *suites, *([] if is_long else ["--short"]))
 
 
 def replay(rig: Rig, is_long: bool) -> str:

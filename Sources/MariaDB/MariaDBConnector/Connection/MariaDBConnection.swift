@@ -131,6 +131,17 @@ package final class MariaDBConnection: ChannelHandler {
         execute(sql, CollectedRows(done))
     }
 
+    /// Enters a database by the name that the server reports, which is in UTF-8 whatever the session's character set is.
+    package func use(database: [UInt8], done: @escaping (Result<SmallResult, DatabaseError>) -> Void) {
+        let sql: [UInt8] = SQLText.useStatement(database)
+        guard database.contains(where: { $0 >= 0x80 }), let charset = session.clientCharset ?? target.account.options.charset, charset != "utf8mb4"
+        else { return query(sql, done: done) }
+        var entered: Result<SmallResult, DatabaseError> = .failure(.closed)
+        query("SET character_set_client=utf8mb4") { _ in }
+        query(sql) { entered = $0 }
+        query("SET character_set_client=\(charset)") { done($0.flatMap { _ in entered }) }
+    }
+
     /// Returns the sink of the running request and the other sinks queued behind it. The queued sinks' replies go to a `replacement` instead.
     func redirectQueuedReplies(_ replacement: () -> any ResultSink<DatabaseError>) -> (
         first: (any ResultSink<DatabaseError>)?, others: [any ResultSink<DatabaseError>]
@@ -296,7 +307,7 @@ package final class MariaDBConnection: ChannelHandler {
         switch requests.firstKind {
         case .query, .fetch, .fieldList: return error
         case .preparation(let statement):
-            statement.prepareError = error
+            statement.prepareError = statement.prepareError ?? error
             return error
         case .execution(let statement): return statement.prepareError ?? error
         }

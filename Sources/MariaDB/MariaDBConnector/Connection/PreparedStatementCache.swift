@@ -127,20 +127,19 @@ extension MariaDBConnection {
     private func sendPipelinedPrepare(_ key: PreparedStatementCache.Key, _ sink: any ResultSink<DatabaseError>) -> ServerPreparedStatement {
         let statement = ServerPreparedStatement(key)
         let here = session.database
-        if let schema = key.database, schema != here { sendPipelinedUse(schema) }
+        guard let schema = key.database, schema != here else {
+            send(Command.prepare, key.sql, .preparation(statement), IgnoredReply())
+            return statement
+        }
+        // The requests behind a USE that fails still run, and must not find the tables of the former database.
+        let neutralUse: String = "USE information_schema"
+        query(neutralUse) { _ in }
+        use(database: schema) { if case .failure(let error) = $0 { statement.prepareError = error } }
         send(Command.prepare, key.sql, .preparation(statement), IgnoredReply())
-        if let here, let schema = key.database, schema != here { sendPipelinedUse(here) }
+        guard let here else { return statement }
+        query(neutralUse) { _ in }
+        use(database: here) { _ in }
         return statement
-    }
-
-    /// Enters a database whose name the server has reported, which it does in UTF-8.
-    private func sendPipelinedUse(_ schema: [UInt8]) {
-        // If the second USE fails, the statements behind it must not find the tables of the former database.
-        query("USE information_schema") { _ in }
-        let charset: String? = schema.allSatisfy { $0 < 0x80 } ? nil : session.clientCharset ?? target.account.options.charset
-        if charset != nil { query("SET character_set_client=utf8mb4") { _ in } }
-        query(SQLText.useStatement(schema)) { _ in }
-        if let charset { query("SET character_set_client=\(charset)") { _ in } }
     }
 
     private func cacheKey(_ sql: [UInt8], in schema: [UInt8]?) -> PreparedStatementCache.Key {
@@ -149,8 +148,10 @@ extension MariaDBConnection {
             collationChangeCount: session.collationChangeCount)
     }
 
-    /// Caches a statement that the server has prepared and closes the one that it evicts.
-    func cacheStatement(_ statement: ServerPreparedStatement) { if let old = statementCache.insert(statement) { close(old) } }
+    /// Caches a statement that the server has prepared in its own database, and closes the one that it evicts.
+    func cacheStatement(_ statement: ServerPreparedStatement) {
+        if let unwanted = statement.prepareError == nil ? statementCache.insert(statement) : statement { close(unwanted) }
+    }
 
     private func close(_ statement: ServerPreparedStatement) {
         var id: [UInt8] = []

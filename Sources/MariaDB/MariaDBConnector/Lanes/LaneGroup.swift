@@ -124,7 +124,7 @@ final class LaneGroup {
 
     private func selectDatabase(_ connection: MariaDBConnection) {
         guard let database, connection.session.database != database else { return addLane(connection) }
-        connection.query(SQLText.useStatement(database)) { [self] result in
+        connection.use(database: database) { [self] result in
             switch result {
             case .success: addLane(connection)
             case .failure(let error):

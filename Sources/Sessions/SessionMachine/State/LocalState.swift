@@ -164,7 +164,7 @@ package struct LocalState {
         spellings = reported != typed && typed.contains { $0 > 0x7F } ? (reported, typed) : nil
     }
 
-    /// Returns the name with which a USE in that character set enters the session's database.
+    /// Returns the name for a USE that stands for the client's own, and is therefore read in the character set of its login.
     package func database(in charset: String?) -> [UInt8]? {
         guard let spellings, spellings.reported == database, charset?.hasPrefix("utf8") == false else { return database }
         return spellings.typed

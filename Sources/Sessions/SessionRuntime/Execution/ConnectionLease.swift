@@ -62,6 +62,10 @@ final class ConnectionLease {
 
     func query(_ sql: String, done: @escaping (Result<SmallResult, DatabaseError>) -> Void) { query(Array(sql.utf8), done: done) }
 
+    func use(database: [UInt8], done: @escaping (Result<SmallResult, DatabaseError>) -> Void) {
+        connection.use(database: database) { [self] in if isActive { done($0) } }
+    }
+
     /// Clears all session state from the connection.
     func resetConnection(done: @escaping (Result<SmallResult, DatabaseError>) -> Void) {
         connection.resetSession { [self] in if isActive { done($0) } }

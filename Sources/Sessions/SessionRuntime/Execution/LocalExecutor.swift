@@ -187,12 +187,13 @@ final class LocalExecutor: StatementExecutor {
         guard let database = scope.localState.database, lease.connection.session.database != database, !statement.statement.onlyChangesDatabase else {
             return runner.run(statement, lease)
         }
-        let charset: String? = lease.connection.session.clientCharset ?? scope.state.loginOptions.charset
-        lease.query(SQLText.useStatement(scope.localState.database(in: charset) ?? database)) { [self] result in
+        guard connection.hasDeferredDatabase else {
+            return lease.use(database: database) { [self] in if checkSetupResult($0, statement) { runner.run(statement, lease) } }
+        }
+        // The name is still as the client has written it.
+        lease.query(SQLText.useStatement(database)) { [self] result in
             // The connection has no database, so the statement that changes the password cannot use a wrong one.
-            if connection.hasDeferredDatabase, case .failure(let error) = result, error.number == Self.expiredPasswordErrorNumber {
-                return runner.run(statement, lease)
-            }
+            if case .failure(let error) = result, error.number == Self.expiredPasswordErrorNumber { return runner.run(statement, lease) }
             connection.hasDeferredDatabase = false
             if checkSetupResult(result, statement) { runner.run(statement, lease) }
         }

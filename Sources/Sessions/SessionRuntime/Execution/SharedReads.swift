@@ -34,10 +34,7 @@ final class SharedReads {
         else { return false }
         let login = login()
         let database = scope.localState.database
-        // A lane would name the database in UTF-8.
-        guard database == scope.localState.database(in: scope.state.loginOptions.charset),
-            environment.sharedReadLanes.isLaneAvailable(account: login, database: database)
-        else { return false }
+        guard environment.sharedReadLanes.isLaneAvailable(account: login, database: database) else { return false }
         var batch = [first]
         while batch.count < Self.readsPerBatchMax, let next = takeNextRead(isFastPlainRead) { batch.append(next) }
         let reads = batch.enumerated().map { index, read in
