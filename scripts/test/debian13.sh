@@ -11,8 +11,9 @@ usage: scripts/test/debian13.sh command [argument ...]
 Runs the command in a Debian 13 root with MariaDB 11.8. The checkout, the Swift toolchain, the working directory and the temporary
 directories have the same paths inside as outside. The first run creates the root with debootstrap (about 700 MB). It needs root.
 
-  \$DDBNODE_DEBIAN13   the root's directory (default: ~/.cache/ddbnode/debian13)
-  \$DEBIAN_MIRROR      the Debian mirror (default: debootstrap's)
+  \$DDBNODE_DEBIAN13         the root's directory (default: ~/.cache/ddbnode/debian13)
+  \$DEBIAN_MIRROR            the Debian mirror (default: debootstrap's)
+  \$DEBIAN_SECURITY_MIRROR   the mirror of security updates (default: deb.debian.org)
 TEXT
 }
 
@@ -34,7 +35,9 @@ create_root() {
     printf '#!/bin/sh\nexit 101\n' >"$system/usr/sbin/policy-rc.d"
     chmod +x "$system/usr/sbin/policy-rc.d"
     cp /etc/hosts /etc/resolv.conf "$system/etc/"
-    chroot "$system" env -u TMPDIR DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends "${guest_packages[@]}" >>"$system.log" 2>&1 ||
+    echo "deb ${DEBIAN_SECURITY_MIRROR:-http://deb.debian.org/debian-security} trixie-security main" >"$system/etc/apt/sources.list.d/security.list"
+    chroot "$system" env -u TMPDIR DEBIAN_FRONTEND=noninteractive \
+        sh -c "apt-get update && apt-get install -y --no-install-recommends ${guest_packages[*]}" >>"$system.log" 2>&1 ||
         fail "installing MariaDB in the Debian 13 root failed; see $system.log"
     printf '%s\n' "${guest_packages[*]}" >"$system/.complete"
 }

@@ -29,6 +29,8 @@ OWN_SERVER = re.compile(
     rb"(?im)(restart|start|shutdown|kill)_mysqld|^ *(--)?shutdown(_server)?\b|mysqld_bootstrap|binlog_xa_prepared|switch_to_mysql_|mysql_upgrade|mysql_binlog\b"
     rb"|include/(have_debug|have_debug_sync|big_test|master-slave)\.inc"
     rb"|(delete +from|update|rename +table|truncate( +table)?|alter +table|drop +table|replace( +into)?|insert( +into)?) +mysql\.(user|global_priv)\b")
+# A gateway shows other values of these after a change of master.
+OF_ONE_NODE = re.compile(r"SET GLOBAL (SERVER_ID|\w+_LOG_FILE)=")
 # These files may leave a server that later files cannot use, so each runs on new servers.
 DAMAGES_SERVER = re.compile(rb"(?i)(create|drop|rename) +table +mysql\.|xa +prepare")
 
@@ -63,7 +65,7 @@ class Place:
             FROM information_schema.SYSTEM_VARIABLES WHERE READ_ONLY = 'NO' AND GLOBAL_VALUE IS NOT NULL AND VARIABLE_NAME NOT RLIKE 'gtid|^timestamp$|^max_user_connections$|^innodb_tmpdir$'"""
 
     def __init__(self, port, tests, folder=None):
-        self.port, self.tests = port, tests
+        self.port, self.tests, self.is_rig = port, tests, folder is not None
         client(port, "CREATE OR REPLACE DATABASE mtr; CREATE PROCEDURE mtr.add_suppression(pattern TEXT) BEGIN END")
         files, self.data = client(port, "SELECT @@secure_file_priv, @@datadir").stdout.split()
         self.folder = folder or pathlib.Path(files)
@@ -95,7 +97,7 @@ class Place:
             client(self.port, "XA ROLLBACK " + prepared.split("\t")[3])
         now = self.state()
         undo = [line for line in now if line not in self.first and line.startswith("DROP")]
-        undo += [line for line in self.first if line not in now and line.startswith("SET")]
+        undo += [line for line in self.first if line not in now and line.startswith("SET") and not (self.is_rig and OF_ONE_NODE.match(line))]
         account = [f"CREATE OR REPLACE USER {ACCOUNT}@{HOST}", f"GRANT ALL ON *.* TO {ACCOUNT}@{HOST} WITH GRANT OPTION"]
         made = client(self.port, "; ".join(["SET foreign_key_checks=0, sql_mode='', lock_wait_timeout=120", *undo, "CREATE DATABASE test", *account]))
         if made.returncode != 0:

@@ -43,6 +43,9 @@ def install_layer(target: Path, clean: Path, files: dict[str, Path], script: str
     changes = mount_layers(target, [clean])
     for name, path in {"etc/hosts": Path("/etc/hosts"), "etc/resolv.conf": Path("/etc/resolv.conf"), **files}.items():
         shutil.copy(path, target / (name if "/" in name else f"root/{name}"))
+    # An installed system has these updates, which often include a later MariaDB.
+    mirror = os.environ.get("DEBIAN_SECURITY_MIRROR", "http://deb.debian.org/debian-security")
+    (target / "etc/apt/sources.list.d/security.list").write_text(f"deb {mirror} {clean.name.removeprefix('clean-')}-security main\n")
     # The layer need not survive a crash.
     (target / "etc/dpkg/dpkg.cfg.d/unsynced").write_text("force-unsafe-io\n")
     output("chroot", target, "env", "-u", "TMPDIR", "DEBIAN_FRONTEND=noninteractive", "sh", "-ec", f"cd /root; apt-get update; {script}")
