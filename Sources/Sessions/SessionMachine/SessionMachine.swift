@@ -74,6 +74,8 @@ package struct SessionMachine {
         /// The lexical mode before a SET that must be replayed on the master. Nil for other statements.
         var modeBeforeSetting: LexicalMode?
         var unknownTableError: ReplyError?
+        /// The gate's refusal, while the master looks for a syntax error in the text.
+        var gateError: ReplyError?
         var hasLocalCounts = false
         /// The time at which flow control admits the write, or nil if it has not been asked.
         var admissionAtMs: Int?
@@ -352,9 +354,7 @@ package struct SessionMachine {
         if let error = verdict.refusal {
             // No master is known, so this node may soon be elected and then accept the statement.
             if context.node.role == .slave, !context.node.knowsMaster, verdict.isAllowedOnMaster, let wait = backOff(context) { return wait }
-            guard state.wantsSyntaxCheck(of: request.sql, refusedWith: error) else { return replyWithError(error) }
-            phase = .checkingSyntax(error)
-            return [.checkSyntax(request.sql)]
+            return state.wantsSyntaxCheck(of: request.sql, refusedWith: error) ? checkSyntax(refusedWith: error, context) : replyWithError(error)
         }
         guard var statement = verdict.statement else { preconditionFailure("the gate refuses a text that it cannot classify") }
         switch verdict.resultInMasterMode {
@@ -372,6 +372,19 @@ package struct SessionMachine {
         let adjustments = state.applyDefaultAutocommit(before: statement, context)
         let actions = dispatch(statement, context)
         return adjustments.isEmpty ? actions : adjustments.map(Action.adjust) + actions
+    }
+
+    /// Has the session's database prepare a text that the gate has refused, which runs nothing.
+    private mutating func checkSyntax(refusedWith error: ReplyError, _ context: SessionContext) -> [Action] {
+        guard state.isBoundToMaster, context.node.role == .slave else {
+            phase = .checkingSyntax(error)
+            return [.checkSyntax(request.sql)]
+        }
+        guard context.node.knowsMaster else { return replyWithError(error) }
+        (request.gateError, request.transactionID, request.options) = (error, nil, RunOptions())
+        var execution: Execution = makeForwardedExecution(Statement(request.sql, .withoutEffects, form: .preparation), context)
+        execution.capturesResult = true
+        return [.execute(execution)]
     }
 
     /// A slave's client may drop its own temporary tables, which are on the master. The master runs the statement as DROP TEMPORARY TABLE,
@@ -611,6 +624,8 @@ package struct SessionMachine {
     }
 
     private mutating func concludeForwarding(_ statement: Statement, _ outcome: ExecutionOutcome, _ context: SessionContext) -> [Action] {
+        let gateError: ReplyError? = request.gateError.take()
+        if case .succeeded = outcome, let gateError { return replyWithError(gateError) }
         switch outcome {
         // Another attempt would run the write under autocommit.
         case .masterUnreachable where request.movesSnapshot: return loseSnapshot(statement)

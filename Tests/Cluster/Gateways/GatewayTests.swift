@@ -84,6 +84,47 @@ extension ClusterTier {
             }
         }
 
+        @Test func `a syntax error is the server's own, and leaves the transaction replayable`() throws {
+            try run { cluster, machines, port in
+                try startGateway(machines, port: port, through: cluster.master)
+                let driver = try Driver(socket: nil, port: port, database: "d")
+                for sql in ["BEGIN", "INSERT INTO t (v) VALUES (1)"] { try driver.run(sql) }
+                for sql in ["SELEKT", "SELECT 'a", "INSERT INTO t (v) VALUES (2); INSERT INTO t (v) VALUES (3)", "RESET MASTER; SELEKT"] {
+                    let explanation = try driver.refused(1064, sql)
+                    #expect(explanation.hasPrefix("You have an error in your SQL syntax"), "\(explanation)")
+                    #expect(try driver.run("SHOW ERRORS") == ["Error|1064|\(explanation)"])
+                }
+                // The server would accept this text, but the gate cannot read it.
+                let nested = String(repeating: "BEGIN ", count: 40) + "INSERT INTO t (v) VALUES (4); " + String(repeating: "END; ", count: 40)
+                #expect(try driver.refused(1064, "BEGIN NOT ATOMIC \(nested) END").hasPrefix("UNKNOWN-STATEMENT"))
+                cluster.master.kill()
+                try driver.run("COMMIT")
+                #expect(try driver.run("SELECT v FROM t") == ["1"])
+            }
+        }
+
+        @Test func `a COMMIT passes a global read lock that waits for its row locks`() throws {
+            try run { cluster, machines, port in
+                try startGateway(machines, port: port, through: cluster.master)
+                let holder = try Driver(socket: nil, port: port, database: "d")
+                nonisolated(unsafe) let waiter = try Driver(socket: nil, port: port, database: "d")
+                nonisolated(unsafe) let dump = try Driver(cluster.master)
+                let observer = try Driver(cluster.master)
+                for sql in ["INSERT INTO t VALUES (1, 0)", "BEGIN", "UPDATE t SET v = v + 1"] { try holder.run(sql) }
+                try waiter.run("SET innodb_lock_wait_timeout = 40")
+                let update = Background { try? waiter.run("UPDATE t SET v = v + 10") }
+                let states = "SELECT STATE FROM information_schema.PROCESSLIST"
+                try waitUntil("the update waits") { try observer.run(states).contains("Updating") }
+                let flush = Background { try? dump.run("FLUSH TABLES WITH READ LOCK") }
+                try waitUntil("the lock is requested") { try observer.run(states).contains("Waiting for backup lock") }
+                try holder.run("COMMIT")
+                #expect(try flush.value(within: 60) != nil)
+                try dump.run("UNLOCK TABLES")
+                #expect(try update.value(within: 60) != nil)
+                #expect(try holder.run("SELECT v FROM t") == ["11"])
+            }
+        }
+
         @Test func `its sessions are listed and killed from any node, and finish their transactions when it stops`() throws {
             try run { cluster, machines, port in
                 try startGateway(machines, port: port, through: cluster.master)

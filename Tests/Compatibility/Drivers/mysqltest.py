@@ -29,6 +29,7 @@ OWN_SERVER = re.compile(
     rb"(?im)(restart|start|shutdown|kill)_mysqld|^ *(--)?shutdown(_server)?\b|mysqld_bootstrap|binlog_xa_prepared|switch_to_mysql_|mysql_upgrade|mysql_binlog\b"
     rb"|include/(have_debug|have_debug_sync|big_test|master-slave)\.inc"
     rb"|(delete +from|update|rename +table|truncate( +table)?|alter +table|drop +table|replace( +into)?|insert( +into)?) +mysql\.(user|global_priv)\b")
+USES_DATA_DIRECTORY = re.compile(rb"(?i)@@(global\.)?datadir|\$MYSQLD_DATADIR")
 # A gateway shows other values of these after a change of master.
 OF_ONE_NODE = re.compile(r"SET GLOBAL (SERVER_ID|\w+_LOG_FILE)=")
 # These files may leave a server that later files cannot use, so each runs on new servers.
@@ -109,7 +110,7 @@ class Place:
             [*self.command, f"--test-file={file}"], stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.PIPE, env=self.environment,
             cwd=self.tests, start_new_session=True)
 
-    def end(self, process, until):
+    def end(self, process, until, ports):
         """What it printed; None: it took too long."""
         try:
             output, errors = process.communicate(timeout=max(0.1, until - time.monotonic()))
@@ -119,7 +120,9 @@ class Place:
             return None
         # Why it ended, without what client programs say in between.
         text = (output + errors[errors.rfind(b"mysqltest: "):]).decode("utf-8", "backslashreplace")
-        text = re.sub(rf"(?<!MDEV-)\b{self.port}\b", "PORT", text.replace(str(self.folder), "VARDIR").replace(self.data, "DATADIR/"))
+        text = text.replace(str(self.folder), "VARDIR").replace(self.data, "DATADIR/")
+        # A port's number may also be data, which both sides then have.
+        text = re.sub(rf"(?<!MDEV-)\b({'|'.join(map(str, ports))})\b", "PORT", text)
         if RIG_PASSWORD:
             text = re.sub(r"app1\.example\.test(:\d+)?|localhost:\d+", "localhost", text)
         return f"{text}\nexit code {process.returncode}\n"
@@ -175,10 +178,13 @@ class Run:
         """One word or a reason, and the differences without one."""
         if OWN_SERVER.search(file.read_bytes()):
             return "skipped: needs a server of its own", []
+        if RIG_PASSWORD and USES_DATA_DIRECTORY.search(file.read_bytes()):
+            return "skipped: needs the server's machine", []
         sides = [(place, place.start(file)) for place in (self.plain, self.master)]
         began = time.monotonic()
-        straight = self.plain.end(sides[0][1], began + SECONDS)
-        through = self.master.end(sides[1][1], began + max(3 * SECONDS, 5 * (time.monotonic() - began)) if straight else 0)
+        ports = [self.plain.port, self.master.port]
+        straight = self.plain.end(sides[0][1], began + SECONDS, ports)
+        through = self.master.end(sides[1][1], began + max(3 * SECONDS, 5 * (time.monotonic() - began)) if straight else 0, ports)
         if straight is None:
             return "skipped: takes too long", []
         if sides[0][1].returncode == NOT_SUPPORTED:

@@ -124,8 +124,10 @@ class RigServers(Servers):
     def begin(self):
         self.plain, self.master, self.gateway, self.direct, self.slave = free_ports(1)[0], 3306, 3306, None, None
         scopes = ["*.*"] if self.files else [f"`{name}`.*" for name in ("test%", "perl", "client_test_db", "default", "other")]
-        grants = [f"GRANT ALL ON {scope} TO {USER} WITH GRANT OPTION" for scope in scopes]
-        accounts = "; ".join([f"CREATE OR REPLACE USER {USER} IDENTIFIED BY '{PASSWORD}'", *grants])
+        # An anonymous account for localhost, which some test files create, would hide the account for every host at the plain server.
+        users = [USER, f"{USER}@localhost"] if self.files else [USER]
+        creations = [f"CREATE OR REPLACE USER {user} IDENTIFIED BY '{PASSWORD}'" for user in users]
+        accounts = "; ".join([*creations, *(f"GRANT ALL ON {scope} TO {', '.join(users)} WITH GRANT OPTION" for scope in scopes)])
         self.start_plain(accounts)
         made = client(self.gateway, accounts, "admin", RIG_PASSWORD)
         require(made.returncode == 0, made.stderr)

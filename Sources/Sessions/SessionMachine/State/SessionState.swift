@@ -186,7 +186,7 @@ package struct SessionState {
 
     func wantsSyntaxCheck(of sql: [UInt8], refusedWith error: ReplyError) -> Bool {
         let isAboutSyntax = error.code == .node(.unknownStatement) || error.code == .node(.multiRefused)
-        return isAboutSyntax && isDriverClient && !isBoundToMaster && (!allowsMultipleStatements || !sql.dropLast().contains(UInt8(ascii: ";")))
+        return isAboutSyntax && isDriverClient && (!allowsMultipleStatements || !sql.dropLast().contains(UInt8(ascii: ";")))
     }
 
     /// Gives a driver's session the server's default `autocommit=0`, although pooled connections have autocommit on.

@@ -149,6 +149,7 @@ final class DirectExecution: ResultSink {
         let stream: ReplyStream = driver.localExecutor.runner.awaitReply(to: statement, lease, run.probe, elapsedMs: EventLoop.nowMs() - beganMs)
         stream.takeOver(beganNs: beganNs, isInResultSet: isInResultSet)
         generalPath = GeneralPath(statement: statement, lease: lease, stream: stream)
+        if pendingCommitID != nil { TransactionIDRecorder(scope: scope, connections: connections, lease: lease).cancelInsertIfBlocked() }
     }
 
     func close() {

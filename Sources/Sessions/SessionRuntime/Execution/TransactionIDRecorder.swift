@@ -16,6 +16,7 @@ struct TransactionIDRecorder {
     private static let rollbackSQL = "ROLLBACK AND NO CHAIN NO RELEASE"
     /// A no-op query. After an error, only the next reply shows whether the server has rolled the transaction back.
     private static let statusProbeSQL = "DO 0"
+    private static let blockedInsertCheckMs: Int = 500
 
     let scope: SessionScope
     let connections: SessionConnection
@@ -114,6 +115,7 @@ struct TransactionIDRecorder {
 
     /// Stores the ID that the forwarding slave chose for the open transaction before sending its COMMIT.
     func storeBeforeCommit(_ id: TransactionID, done: @escaping (ReplyError?) -> Void) {
+        cancelInsertIfBlocked()
         insertIDRow(id) { failure in
             guard case .database(let error)? = failure else {
                 connections.pinOrReleaseConnection()
@@ -123,6 +125,22 @@ struct TransactionIDRecorder {
                 let isOpen = connection.isOpen
                 if isOpen { connections.pinOrReleaseConnection() } else { connections.discardWithSessionState(connection) }
                 done(isOpen ? error.reply : .localConnectionLost(error, hadState: true))
+            }
+        }
+    }
+
+    /// Ends the INSERT of a COMMIT's ID if it waits for a global read lock, so that the COMMIT goes ahead without the ID.
+    ///
+    /// A lock that is only requested lets a COMMIT pass, and may itself wait for a statement that needs this transaction's row locks.
+    /// The server does not detect that deadlock.
+    func cancelInsertIfBlocked() {
+        let environment: SessionEnvironment = scope.environment
+        environment.loop.after(milliseconds: Self.blockedInsertCheckMs) {
+            guard lease.isActive else { return }
+            environment.administratorConnection.query(OutcomeTable.runningInsertSQL(connectionID: connection.connectionID)) { result in
+                guard lease.isActive, case .success(let found) = result, let queryID = found["query_id"].flatMap({ UInt64($0) }) else { return }
+                guard found["state"] == "Waiting for backup lock" else { return cancelInsertIfBlocked() }
+                environment.administratorConnection.query("KILL QUERY ID \(queryID)") { _ in }
             }
         }
     }

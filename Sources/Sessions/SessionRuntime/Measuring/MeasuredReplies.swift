@@ -192,6 +192,7 @@ final class MeasuredReplies: ReplySink {
     }
 
     func prepared(_ statement: PreparedStatement) {
+        guard capture == nil else { return }
         var statement: PreparedStatement = statement
         statement.parsingSettings = parsingTracker.settings
         if summarize(4, 0) { clientSink.prepared(statement) }

@@ -3,9 +3,14 @@ import ClusterModel
 /// The SQL for `ddbnode.outcomes`, the table of committed transaction IDs. Each transaction inserts its own row, so a node has the row if
 /// and only if it has the transaction.
 package enum OutcomeTable {
+    private static let insertPrefix: String = "INSERT INTO ddbnode.outcomes (id, at_ms) VALUES"
+
     /// - Parameter nowMs: the time of the `ClusterUptimeClock`.
-    static func insertSQL(_ id: TransactionID, nowMs: UInt64) -> String {
-        "INSERT INTO ddbnode.outcomes (id, at_ms) VALUES ('\(id)', \(nowMs))"
+    static func insertSQL(_ id: TransactionID, nowMs: UInt64) -> String { "\(insertPrefix) ('\(id)', \(nowMs))" }
+
+    /// Finds the statement of `insertSQL`, if the connection is running it.
+    static func runningInsertSQL(connectionID: UInt) -> String {
+        "SELECT query_id, state FROM information_schema.processlist WHERE id=\(connectionID) AND info LIKE '\(insertPrefix)%'"
     }
 
     static func selectGTIDSQL(_ id: TransactionID) -> String { "SELECT gtid FROM ddbnode.outcomes WHERE id='\(id)'" }
