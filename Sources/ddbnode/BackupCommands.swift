@@ -100,7 +100,7 @@ struct TargetOptions: ParsableArguments {
         }
         _ = try to.map(parseMoment)
         if let text = ([toGtid, beforeGtid].compactMap(\.self) + skipGtid).first(where: { GTID($0) == nil }) {
-            throw ValidationError("A GTID has the form 0-1-42, is \"\(text)\".")
+            throw ValidationError("\"\(text)\" is not a GTID, which has the form 0-1-42.")
         }
     }
 

@@ -47,13 +47,18 @@ package struct BackupClient {
     package func restore(_ request: TableRestoreRequest) throws(CommandFailure) {
         for result in try run(.restoreTable(request), for: RestoredTable.self) {
             let origin: String = "\(request.table) had at \(result.position) (\(result.time))"
+            let skipped: String = request.skipped.map(\.description).joined(separator: ", ")
+            let warning: [String] =
+                skipped.isEmpty
+                ? [] : ["Its rows may differ from the original ones, because the replay has skipped \(skipped)."]
             let fields: [(String, JSONValueTree)] = [
                 ("table", .text("\(request.copy)")), ("rows", .number(result.rowCount)),
                 ("position", .text(result.position)),
                 ("time", .text(result.time)),
             ]
             terminal.result(
-                ["\(request.copy) has the \(result.rowCount) rows that \(origin). It has no foreign keys or triggers."],
+                ["\(request.copy) has the \(result.rowCount) rows that \(origin). It has no foreign keys or triggers."]
+                    + warning,
                 json: .object(fields))
         }
     }

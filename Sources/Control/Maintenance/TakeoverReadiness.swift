@@ -26,7 +26,7 @@ struct TakeoverReadiness {
             },
             facts[.obstacle, "restart"].map {
                 finding(
-                    "configuration", "Node \(node) would not work after a restart: \($0).",
+                    "configuration", "Node \(node) may not work after a restart: \($0).",
                     "Correct its configuration, which ddbnode check-config validates, and reload it.")
             },
             facts[.obstacle, "pam"].map {

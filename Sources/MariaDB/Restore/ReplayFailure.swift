@@ -18,8 +18,9 @@ struct ReplayFailure {
 
     func report(in history: History, _ server: ReplayServer, keepingLogAt path: String) -> OperationFailure {
         let hasLog: Bool = chmod(server.logPath, 0o600) == 0 && rename(server.logPath, path) == 0
+        let text: String = ServerMessageRedactor.withoutValues(message)
         let cause: String =
-            "error \(errorNumber): \(ServerMessageRedactor.withoutValues(message))"
+            "error \(errorNumber): \(text)\(text.hasSuffix(".") ? "" : ".")"
             + (hasLog ? " The server's whole message is in \(path)." : "")
         guard let (gtid, time, changes) = try? transaction(in: history, server) else {
             return OperationFailure("the transaction after \(after) cannot be replayed: \(cause)")

@@ -214,7 +214,7 @@ final class MySQLFrontEnd: ChannelHandler, FrontEnd {
         case .setMultiStatements(let isOn):
             session.allowMultipleStatements(isOn)
             enqueue(.command(.ping), ReplyEncoding(kind: .eofPacket))
-        case .resetConnection: resetSession(then: ReplyEncoding.okPacket, database: session.databaseInLoginCharset)
+        case .resetConnection: resetSession()
         case .changeUser(let change): changeUser(change)
         case .prepare(let sql): prepare(sql)
         case .execute(let id, _) where mustAwaitPreparation(of: id), .executeBulk(let id, _) where mustAwaitPreparation(of: id):
@@ -252,12 +252,10 @@ final class MySQLFrontEnd: ChannelHandler, FrontEnd {
         enqueue("FLUSH \(last)")
     }
 
-    /// Resets the session's state, but keeps its current database.
-    private func resetSession(then shape: ReplyEncoding, database: [UInt8]?) {
+    private func resetSession() {
         replies.sessionTracking = SessionTracking()
         closeStatements()
-        enqueue(.command(.reset), database == nil ? shape : .noReply)
-        if let database { enqueue(.sql(SQLText.useStatement(database)), shape) }
+        enqueue(.resetConnection, .okPacket)
     }
 
     // MARK: Replicas

@@ -354,7 +354,8 @@ package struct SessionMachine {
         if let error = verdict.refusal {
             // No master is known, so this node may soon be elected and then accept the statement.
             if context.node.role == .slave, !context.node.knowsMaster, verdict.isAllowedOnMaster, let wait = backOff(context) { return wait }
-            return state.wantsSyntaxCheck(of: request.sql, refusedWith: error) ? checkSyntax(refusedWith: error, context) : replyWithError(error)
+            return state.wantsSyntaxCheck(of: request.sql, request.form, refusedWith: error)
+                ? checkSyntax(refusedWith: error, context) : replyWithError(error)
         }
         guard var statement = verdict.statement else { preconditionFailure("the gate refuses a text that it cannot classify") }
         switch verdict.resultInMasterMode {
@@ -376,7 +377,7 @@ package struct SessionMachine {
 
     /// Has the session's database prepare a text that the gate has refused, which runs nothing.
     private mutating func checkSyntax(refusedWith error: ReplyError, _ context: SessionContext) -> [Action] {
-        guard state.isBoundToMaster, context.node.role == .slave else {
+        guard state.runsOnMaster, context.node.role == .slave else {
             phase = .checkingSyntax(error)
             return [.checkSyntax(request.sql)]
         }

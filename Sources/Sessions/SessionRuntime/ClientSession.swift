@@ -61,8 +61,6 @@ package final class ClientSession: IterationEndWork {
     package var identity: ClientIdentity { scope.identity }
     package var connectionID: UInt32 { scope.id.rawValue }
     package var database: [UInt8]? { scope.localState.database }
-    /// The name of the database in the character set that a reset restores.
-    package var databaseInLoginCharset: [UInt8]? { scope.localState.database(in: scope.state.loginOptions.charset) }
     package var lexicalMode: LexicalMode {
         let local = statementDriver.localExecutor.connection.lexicalMode
         return inPlace(&scope.state) { $0.lexicalModes(local: local).primary }
@@ -339,6 +337,16 @@ package final class ClientSession: IterationEndWork {
         case .runOptions(let options):
             setNextOptions(options)
             unansweredRequestCount = 0
+        case .database(let name):
+            guard scope.state.isForwarded else { return answer(ReplyError(.badRequest, "only another node may send this request")) }
+            scope.localState.databaseChanged(to: name)
+            answer([])
+        case .resetConnection:
+            guard identity.maySendRequests else { return answer(.authRequired) }
+            let kept: [UInt8]? = database
+            reset()
+            scope.localState.databaseChanged(to: kept)
+            answer([])
         case .closeCursor(let statement): statementDriver.closeCursor(statement)
         case .commitID(let id): statementDriver.storeCommitID(id)
         case .relayedLogin(let login): check(login)
@@ -360,6 +368,11 @@ package final class ClientSession: IterationEndWork {
             answer(error)
             client?.closeWhenSent()
         }
+    }
+
+    func reset() {
+        statementDriver.reset(keepsLogin: true)
+        scope.machine.resetReadPolicy()
     }
 
     func logOut(mayReturn: Bool = false) {

@@ -54,8 +54,7 @@ struct SessionCommands {
             scope.machine.maxStalenessChosen(milliseconds: milliseconds.map { Int(clamping: $0) })
             session.answer([.text("max_staleness_ms", milliseconds.map { "\($0)" } ?? "off")])
         case .reset:
-            statementDriver.reset(keepsLogin: true)
-            scope.machine.resetReadPolicy()
+            session.reset()
             session.answer([])
         }
     }

@@ -41,14 +41,23 @@ struct SessionGate {
     private func rewrite(_ statement: Statement) -> [UInt8]? {
         guard statement.classification.mayNeedRewriting else { return nil }
         let (sql, kind) = (statement.sql, statement.classification)
+        // The node's connections allow several statements, so the client would get a result that it does not expect.
+        if let end = kind.semicolonBeforeComment, kind.statementCount == 1, scope.state.isDriverClient, !scope.state.allowsMultipleStatements {
+            return Array(sql[..<end])
+        }
         return kind.withExplicitSessionScope(sql) ?? (kind.namesDefiner && usesSharedPrivateAccount ? kind.replacingRootDefiner(sql) : nil)
             ?? (kind.refersToEndpoints ? scope.endpoints.substitutingReferences(in: sql, kind) : nil)
     }
 
     private func outdatedPreparationError(of statement: Statement) -> ReplyError? {
-        guard case .execution(let values) = statement.form, let earlier = values.parsingSettings,
-            earlier !== scope.replies.parsingTracker.settings
-        else { return nil }
+        guard case .execution(let values) = statement.form, let earlier = values.parsingSettings else { return nil }
+        // A connection cannot leave its database, so the statement would be prepared in the current one.
+        if values.database == nil, scope.localState.database != nil,
+            !SessionFunctions.calledNames(in: statement.sql, mode: connection.lexicalMode).isDisjoint(with: ["database", "schema"])
+        {
+            return ParsingTracker.outdatedPreparation(cause: "the current database")
+        }
+        guard earlier !== scope.replies.parsingTracker.settings else { return nil }
         return scope.replies.parsingTracker.refusal(of: statement, login: scope.state.loginOptions, defaultSQLMode: environment.defaults.sqlMode)
     }
 

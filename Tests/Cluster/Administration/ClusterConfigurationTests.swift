@@ -111,7 +111,7 @@ extension ClusterTier {
             try setup.machines.succeed("cp n2.json good.json; echo x >> n2.json")
             setup.fail("console n2/ -e .reload", saying: "not reloaded")
             try waitUntil("status shows it") { setup.machines.shell("ddbnode status n1/").output.contains("The last reload was refused on node 2.") }
-            setup.fail("doctor n1/", saying: "Node 2 would not work after a restart")
+            setup.fail("doctor n1/", saying: "Node 2 may not work after a restart")
             setup.fail("config set n1/ limits.idleMs 0", saying: "node 2 refuses: its own configuration has an error")
             try setup.machines.succeed("cp good.json n2.json; ddbnode console n2/ -e .reload")
         }

@@ -88,18 +88,47 @@ extension ClusterTier {
             try run { cluster, machines, port in
                 try startGateway(machines, port: port, through: cluster.master)
                 let driver = try Driver(socket: nil, port: port, database: "d")
-                for sql in ["BEGIN", "INSERT INTO t (v) VALUES (1)"] { try driver.run(sql) }
-                for sql in ["SELEKT", "SELECT 'a", "INSERT INTO t (v) VALUES (2); INSERT INTO t (v) VALUES (3)", "RESET MASTER; SELEKT"] {
+                let errors = ["SELEKT", "SELECT 'a", "INSERT INTO t (v) VALUES (2); INSERT INTO t (v) VALUES (3)", "COMMIT; SELEKT"]
+                for sql in errors {
                     let explanation = try driver.refused(1064, sql)
                     #expect(explanation.hasPrefix("You have an error in your SQL syntax"), "\(explanation)")
                     #expect(try driver.run("SHOW ERRORS") == ["Error|1064|\(explanation)"])
                 }
+                for sql in ["SELECT 5; -- comment", "SELECT 5;; /* comment */ ;", "SELECT 5 ;# comment"] {
+                    #expect(try driver.run(sql) + driver.run("SELECT ROW_COUNT()") == ["5", "-1"], "\(sql)")
+                }
+                for sql in ["BEGIN", "INSERT INTO t (v) VALUES (1)"] { try driver.run(sql) }
+                for sql in errors { try driver.refused(1064, sql) }
                 // The server would accept this text, but the gate cannot read it.
                 let nested = String(repeating: "BEGIN ", count: 40) + "INSERT INTO t (v) VALUES (4); " + String(repeating: "END; ", count: 40)
                 #expect(try driver.refused(1064, "BEGIN NOT ATOMIC \(nested) END").hasPrefix("UNKNOWN-STATEMENT"))
                 cluster.master.kill()
                 try driver.run("COMMIT")
                 #expect(try driver.run("SELECT v FROM t") == ["1"])
+            }
+        }
+
+        @Test func `a session keeps its database in every character set, through a reset and a change of master`() throws {
+            try run { cluster, machines, port in
+                try startGateway(machines, port: port, through: cluster.master)
+                // Each name is what the bytes of the one before it mean in latin1.
+                for name in ["é", "Ã©", "ÃƒÂ©"] { try Driver(cluster.master).run("CREATE DATABASE `\(name)`") }
+                let hex = ["utf8mb4": "C3A9", "latin1": "C383C2A9"]
+                var sessions: [(driver: Driver, hex: String)] = []
+                for login in hex.keys {
+                    for (names, expected) in hex {
+                        for socket in [nil, cluster.master.driverSocket, cluster.slave(2).driverSocket] {
+                            let driver = try Driver(socket: socket, port: port, charset: login)
+                            for sql in ["SET NAMES \(names)", "USE `é`"] { try driver.run(sql) }
+                            sessions.append((driver, expected))
+                        }
+                    }
+                }
+                let query = "SELECT HEX(DATABASE()) FROM d.t RIGHT JOIN (SELECT 1) AS one ON FALSE"
+                for change in [{ try cluster.switchOver(to: cluster.slave(1)) }, { for session in sessions { try session.driver.reset() } }] {
+                    try change()
+                    for (driver, expected) in sessions { #expect(try driver.run(query) + driver.run(query + " FOR UPDATE") == [expected, expected]) }
+                }
             }
         }
 

@@ -29,6 +29,17 @@ extension ClusterTier {
             }
         }
 
+        @Test func `a statement that was prepared without a database does not see a later one`() throws {
+            try Cluster.runWithSchema([]) { cluster in
+                let driver = try Driver(cluster.master)
+                let statements = [try driver.prepare("SELECT DATABASE() IS NULL"), try driver.prepare("SELECT 1")]
+                #expect(try statements[0].run() == ["1"])
+                try driver.run("USE d")
+                #expect(#expect(throws: DriverError.self) { try statements[0].run() }?.number == 1615)
+                #expect(try statements[1].run() == ["1"])
+            }
+        }
+
         @Test func `a prepared statement keeps its meaning, or is refused`() throws {
             let changes = [
                 ("SET sql_mode = 'PIPES_AS_CONCAT'", "SELECT 0 || 1", "SET sql_mode = ''", "01"),

@@ -22,6 +22,16 @@ extension ClusterTier {
             }
         }
 
+        @Test func `a USE that fails leaves a session in its own database`() throws {
+            try run { node in
+                try Driver(node).run("CREATE DATABASE other")
+                let (a, b) = (try Driver(node, database: "d"), try Driver(node, database: "other"))
+                try b.run("DO 1")
+                try a.refused(1049, "USE missing")
+                #expect(try a.run("SELECT DATABASE()") == ["d"])
+            }
+        }
+
         @Test func `a new session's first question about warnings is about its own`() throws {
             try run { node in
                 let (a, b) = (try node.connect(), try node.connect())

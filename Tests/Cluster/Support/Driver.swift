@@ -40,11 +40,11 @@ final class Driver {
 
     init(
         socket: String?, port: UInt16 = 0, user: String = "app", password: String = "", database: String? = nil, flags: UInt = 0,
-        _ encryption: Encryption = .none
+        charset: String = "utf8mb4", _ encryption: Encryption = .none
     ) throws(DriverError) {
         guard let mysql = mysql_init(nil) else { throw DriverError(number: 2008, state: "HY000", text: "no memory") }
         self.mysql = mysql
-        _ = ddb_option_string(mysql, MYSQL_SET_CHARSET_NAME, "utf8mb4")
+        _ = ddb_option_string(mysql, MYSQL_SET_CHARSET_NAME, charset)
         _ = ddb_option_uint(mysql, MYSQL_OPT_READ_TIMEOUT, 30)
         _ = ddb_option_uint(mysql, MYSQL_OPT_LOCAL_INFILE, 1)
         if case .encrypted(let own) = encryption {

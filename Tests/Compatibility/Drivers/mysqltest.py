@@ -29,11 +29,11 @@ OWN_SERVER = re.compile(
     rb"(?im)(restart|start|shutdown|kill)_mysqld|^ *(--)?shutdown(_server)?\b|mysqld_bootstrap|binlog_xa_prepared|switch_to_mysql_|mysql_upgrade|mysql_binlog\b"
     rb"|include/(have_debug|have_debug_sync|big_test|master-slave)\.inc"
     rb"|(delete +from|update|rename +table|truncate( +table)?|alter +table|drop +table|replace( +into)?|insert( +into)?) +mysql\.(user|global_priv)\b")
-USES_DATA_DIRECTORY = re.compile(rb"(?i)@@(global\.)?datadir|\$MYSQLD_DATADIR")
+USES_DATA_DIRECTORY = re.compile(rb"(?i)@@(global\.)?(datadir|pid_file)|\$MYSQLD_DATADIR")
 # A gateway shows other values of these after a change of master.
 OF_ONE_NODE = re.compile(r"SET GLOBAL (SERVER_ID|\w+_LOG_FILE)=")
 # These files may leave a server that later files cannot use, so each runs on new servers.
-DAMAGES_SERVER = re.compile(rb"(?i)(create|drop|rename) +table +mysql\.|xa +prepare")
+DAMAGES_SERVER = re.compile(rb"(?i)(create|replace|drop|rename) +table +mysql\.|xa +prepare")
 
 
 def copy_tests(home):

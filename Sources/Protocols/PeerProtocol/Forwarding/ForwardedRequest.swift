@@ -14,6 +14,8 @@ package enum ForwardedRequest: Equatable, Sendable {
     /// The client's response to a challenge. This has no reply.
     case authResponse([UInt8])
     case identity(ForwardedIdentity)
+    /// The session's current database, in UTF-8.
+    case database([UInt8])
     case consistency(ReadConsistency)
     /// The ID that the client has given to the next statement's transaction.
     case transactionID(TransactionID)
@@ -30,7 +32,7 @@ package enum ForwardedRequest: Equatable, Sendable {
 
     enum Kind: UInt8 {
         case preparation = 1, execution, fetch, closeCursor, fieldList, loginOptions, login, filePart, interruption, commitID, identity, runOptions
-        case query, transactionID, consistency, outcome, relayedLogin, authResponse
+        case query, transactionID, consistency, outcome, relayedLogin, authResponse, database
     }
 
     /// Whether a frame that begins with this byte is a statement, which may be answered with an error instead of being read.
@@ -61,6 +63,7 @@ package enum ForwardedRequest: Equatable, Sendable {
         case .runOptions: try RunOptions(&reader).map { .runOptions($0) }
         case .filePart: .filePart([UInt8](reader.unreadBytes))
         case .interruption: .interruption
+        case .database: .database([UInt8](reader.unreadBytes))
         case .commitID: TransactionID(reader.remainingText).map { .commitID($0) }
         case .transactionID: TransactionID(reader.remainingText).map { .transactionID($0) }
         case .outcome: TransactionID(reader.remainingText).map { .outcome($0) }
@@ -122,6 +125,7 @@ package enum ForwardedRequest: Equatable, Sendable {
             login.encode(into: &frame)
         case .authResponse(let bytes): frame += [Kind.authResponse.rawValue] + bytes
         case .identity(let identity): frame += [Kind.identity.rawValue] + identity.encodedBytes
+        case .database(let name): frame += [Kind.database.rawValue] + name
         case .consistency(let level): begin(.consistency, text: level.rawValue)
         case .transactionID(let id): begin(.transactionID, text: id.description)
         case .commitID(let id): begin(.commitID, text: id.description)

@@ -6,8 +6,10 @@ package enum ForwardingLevel: UInt8, Comparable, Sendable {
     /// From release 0.3.0 on, a master checks whether an insert ID may be pinned and accepts an ID with its COMMIT, and a slave accepts user
     /// variables before a switchover.
     case checkedReplay
+    /// From release 0.4.0 on, both sides exchange a database's name in UTF-8 if it is not ASCII.
+    case databaseNames
 
-    package static let current: ForwardingLevel = .checkedReplay
+    package static let current: ForwardingLevel = .databaseNames
 
     package static func < (one: ForwardingLevel, other: ForwardingLevel) -> Bool { one.rawValue < other.rawValue }
 }

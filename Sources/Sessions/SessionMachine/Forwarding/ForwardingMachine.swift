@@ -39,7 +39,7 @@ package struct ForwardingMachine {
             self.isOnGateway = isOnGateway
             options = session.loginOptions
             isDriver = session.isDriverClient
-            database = session.local.database(in: session.loginOptions.charset)
+            database = session.local.database
         }
     }
 
@@ -95,7 +95,7 @@ package struct ForwardingMachine {
     /// The details of the last report, until `statementEnded` applies them.
     private var reportedDetails: MasterSessionReport.Details?
     private var hasLostNamedLocks = false
-    private var masterLevel: ForwardingLevel = .statements
+    package private(set) var masterLevel: ForwardingLevel = .statements
     /// A master that has refused an ID with its COMMIT will probably do so again, so the connection then does without.
     private var sendsIDWithCommit: Bool = false
     /// Whether the master has sent user variables that the session's local connection lacks.
@@ -489,7 +489,7 @@ package struct ForwardingMachine {
             return details
         }
         session.preparedStatements.recordPreparations(kind)
-        if let database = kind.database { replayProgress.recordSuccess(.database(database)) }
+        if let database = kind.database, details?.partialEffects == nil { replayProgress.recordSuccess(.database(database)) }
         if details == nil, kind.changesSettings && !statement.setsOnlyAutocommit || kind.sessionFacts.contains(.setsUserVariable) {
             session.hasMasterOnlySettings = true
         }

@@ -58,9 +58,8 @@ package struct LocalState {
     /// Whether the node cannot repeat the session's login on another connection. The session then ends with its current connection.
     package private(set) var isBoundToLogin = false
     package private(set) var hasRunStatement = false
+    /// The name as the server reports it, which is in UTF-8 whatever the client's character set is.
     package internal(set) var database: [UInt8]?
-    /// The server reports a database's name in UTF-8, but reads it in the client's character set. This has both forms if they differ.
-    private var spellings: (reported: [UInt8], typed: [UInt8])?
     /// The value that LAST_INSERT_ID() must have on any connection that the session uses.
     package internal(set) var lastInsertID: UInt64 = 0
     package internal(set) var lastGTID: GTID?
@@ -160,16 +159,6 @@ package struct LocalState {
     }
 
     package mutating func databaseChanged(to name: [UInt8]?) { database = name }
-    package mutating func databaseEntered(_ reported: [UInt8], typed: [UInt8]) {
-        spellings = reported != typed && typed.contains { $0 > 0x7F } ? (reported, typed) : nil
-    }
-
-    /// Returns the name for a USE that stands for the client's own, and is therefore read in the character set of its login.
-    package func database(in charset: String?) -> [UInt8]? {
-        guard let spellings, spellings.reported == database, charset?.hasPrefix("utf8") == false else { return database }
-        return spellings.typed
-    }
-
     package mutating func insertIDReported(_ id: UInt64) { lastInsertID = id }
     package mutating func committed(_ gtid: GTID) { lastGTID = gtid }
 

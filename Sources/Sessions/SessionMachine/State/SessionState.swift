@@ -96,7 +96,8 @@ package struct SessionState {
     package mutating func releaseSwitchoverHold() { isHeldForSwitchover = false }
     package mutating func statementSubmitted() { lastPinnedValues = PinnedValues() }
     package mutating func valuesPinned(_ values: PinnedValues) { lastPinnedValues = values }
-    package mutating func requestFailedWithEffects() { hasUnreportedPartialEffects = true }
+    /// The next report to the slave then has the database and the last write, which the reply does not show.
+    package mutating func requestHadHiddenEffects() { hasUnreportedPartialEffects = true }
     package mutating func clientTurnBegan() { clientTurnCount += 1 }
 
     /// Drops all state. The caller closes the connections.
@@ -184,9 +185,9 @@ package struct SessionState {
         return usesTLS ? NodeQuery.parseTLSStatusQuery(statement.sql) : nil
     }
 
-    func wantsSyntaxCheck(of sql: [UInt8], refusedWith error: ReplyError) -> Bool {
+    func wantsSyntaxCheck(of sql: [UInt8], _ form: StatementForm, refusedWith error: ReplyError) -> Bool {
         let isAboutSyntax = error.code == .node(.unknownStatement) || error.code == .node(.multiRefused)
-        return isAboutSyntax && isDriverClient && (!allowsMultipleStatements || !sql.dropLast().contains(UInt8(ascii: ";")))
+        return isAboutSyntax && isDriverClient && (form.isPreparation || !allowsMultipleStatements || !sql.dropLast().contains(UInt8(ascii: ";")))
     }
 
     /// Gives a driver's session the server's default `autocommit=0`, although pooled connections have autocommit on.

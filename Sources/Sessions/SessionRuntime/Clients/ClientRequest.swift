@@ -23,6 +23,10 @@ package enum ClientRequest: Equatable, Sendable {
     case identity(ForwardedIdentity)
     /// A slave gives the options of its next statement, under the same condition. This has no reply.
     case runOptions(RunOptions)
+    /// A slave names the session's current database in UTF-8. The next statement enters it.
+    case database([UInt8])
+    /// Discards the session's state, except for its current database.
+    case resetConnection
     case closeCursor(UInt32)
     /// An invalid request. It gets this error, and the connection stays open.
     case malformed(ReplyError)
@@ -34,7 +38,9 @@ package enum ClientRequest: Equatable, Sendable {
     var isLogin: Bool {
         switch self {
         case .command(.auth), .logIn, .logInAgain: true
-        case .statement, .command, .begin, .relayedLogin, .identity, .runOptions, .commitID, .closeCursor, .malformed, .fatal: false
+        case .statement, .command, .begin, .relayedLogin, .identity, .runOptions, .commitID, .closeCursor, .malformed, .fatal, .database,
+            .resetConnection:
+            false
         }
     }
 
@@ -61,6 +67,7 @@ extension ClientRequest {
         case .relayedLogin(let login)?: self = .relayedLogin(login)
         case .identity(let identity)?: self = .identity(identity)
         case .runOptions(let options)?: self = .runOptions(options)
+        case .database(let name)?: self = .database(name)
         case .commitID(let id)?: self = .commitID(id)
         case .closeCursor(let statement)?: self = .closeCursor(statement)
         case .transactionID(let id)?: self = .command(.id(id))

@@ -41,7 +41,11 @@ struct ParsingTracker {
             !(statement.changesOnlySession && statement.classification.assignments.isConstant),
             let variable = settings.difference(from: earlier, for: statement.sql, login: login, defaultSQLMode: defaultSQLMode)
         else { return nil }
-        let message: String = "\(variable) has changed since this statement was prepared, which may change its meaning; prepare it again"
-        return ReplyError(number: Self.needsPreparationErrorNumber, state: "HY000", message: Array(message.utf8))
+        return Self.outdatedPreparation(cause: variable)
+    }
+
+    static func outdatedPreparation(cause: String) -> ReplyError {
+        let message: String = "\(cause) has changed since this statement was prepared, which may change its meaning; prepare it again"
+        return ReplyError(number: needsPreparationErrorNumber, state: "HY000", message: Array(message.utf8))
     }
 }

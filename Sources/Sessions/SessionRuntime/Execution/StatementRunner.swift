@@ -7,6 +7,7 @@ import MySQLProtocol
 import NodeConfig
 import NodeCore
 import NodeLogging
+import PeerProtocol
 import SessionMachine
 import StatementGate
 
@@ -292,7 +293,7 @@ struct StatementRunner {
         // The node's own queries follow, and a client that leaves need not wait for them.
         lease.mayCommit = false
         guard case .failure = end, statement.statement.mayFailWithEffects else { return checkPinnedInsertID(statement, end, stream, lease) }
-        scope.state.requestFailedWithEffects()
+        scope.state.requestHadHiddenEffects()
         guard lease.connection.isOpen else { return readState(statement, end, stream, lease) }
         StateReader(scope: scope, lease: lease).requestPendingReports { gtid in
             if let gtid {
@@ -418,8 +419,12 @@ struct StatementRunner {
         // Writing the reply may have detected a disconnected client, which ends the lease.
         guard lease.isActive else { return }
         if result.warningCount > 0 { connection.residue.hasDiagnostics = true }
-        if statement.statement.onlyChangesDatabase, let typed = statement.classification.database, let reported = connection.session.database {
-            scope.localState.databaseEntered(reported, typed: typed)
+        lease.isInOtherDatabase = false
+        // The slave knows the name only in its client's character set.
+        if let name = statement.classification.database, name.contains(where: { $0 > 0x7F }), let slave = scope.forwardedIdentity,
+            slave.level >= .databaseNames
+        {
+            scope.state.requestHadHiddenEffects()
         }
         executor.sharedReads.recordReadSpeed(from: statement, stream, result)
         recordEffects(of: statement, on: connection)

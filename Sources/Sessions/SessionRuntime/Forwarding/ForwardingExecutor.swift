@@ -142,6 +142,9 @@ final class ForwardingExecutor: StatementExecutor, ForwardedConnectionOwner {
             let secret = environment.sharedState.encryption.secret(to: environment.node.masterAddress?.description ?? "")
             if let account = scope.identity.account { connection.send(.login(ForwardedLogin(account, by: secret).encodedBytes)) }
         case .options(let options, let isDriver): connection.send(.loginOptions(options, isDriver: isDriver))
+        // The master would read the name in a USE in the session's character set.
+        case .database(let name) where name.contains { $0 > 0x7F } && scope.state.forwarding.masterLevel >= .databaseNames:
+            connection.send(.database(name))
         case .database(let name): run(SQLText.useStatement(name))
         case .identity:
             let identity = ForwardedIdentity(

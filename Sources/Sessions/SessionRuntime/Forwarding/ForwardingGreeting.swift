@@ -43,8 +43,10 @@ enum ForwardingGreeting {
 
     /// Returns the level that both this node and the master understand.
     static func level(_ line: [UInt8], _ version: ForwardingVersion) -> ForwardingLevel {
-        guard line.contains(Array(" identity=".utf8)) else { return .statements }
-        return version == .frames ? .current : .runOptions
+        guard let offer = line.firstRange(of: " identity=".utf8) else { return .statements }
+        guard version == .frames else { return .runOptions }
+        let digits: ArraySlice<UInt8> = line[offer.upperBound...].prefix { $0 > UInt8(ascii: " ") }
+        return UInt8(String(decoding: digits, as: UTF8.self)).flatMap(ForwardingLevel.init) ?? .current
     }
 
     /// Returns the reason why the slave cannot use a connection that got this reply, if any.

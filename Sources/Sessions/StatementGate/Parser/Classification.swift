@@ -119,8 +119,16 @@ package struct Classification: Sendable, Equatable {
     }
     package var refersToEndpoints: Bool { !endpointReferences.isEmpty }
 
-    /// Whether the text has an unscoped variable, a definer or a reference to an endpoint.
-    package var mayNeedRewriting: Bool { namesDefiner || !details.isEmpty && (!unscopedVariableOffsets.isEmpty || refersToEndpoints) }
+    /// The offset of the semicolon between the only statement and a comment. A server that allows several statements answers that comment too.
+    package internal(set) var semicolonBeforeComment: Int? {
+        get { details.isEmpty ? nil : details.values.semicolonBeforeComment }
+        _modify { yield &details.values.semicolonBeforeComment }
+    }
+
+    /// Whether the text has an unscoped variable, a definer, a reference to an endpoint or a comment after its semicolon.
+    package var mayNeedRewriting: Bool {
+        namesDefiner || !details.isEmpty && (!unscopedVariableOffsets.isEmpty || refersToEndpoints || semicolonBeforeComment != nil)
+    }
 
     /// Whether the determinism analysis has found anything to refuse, check or rewrite.
     package var needsDeterminismCheck: Bool { !details.isEmpty && determinism != Determinism() }
@@ -211,6 +219,7 @@ extension Classification {
         var dynamicReads: EarlierValues?
         var dynamicSequences: [EarlierValues.Sequence]? = []
         var unscopedVariableOffsets: [Int] = []
+        var semicolonBeforeComment: Int?
         var endpointReferences: [EndpointVariables.Reference] = []
         var assignments: VariableAssignments = VariableAssignments()
         var globalAssignments: [GlobalAssignment] = []

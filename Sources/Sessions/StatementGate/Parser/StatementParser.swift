@@ -46,6 +46,7 @@ struct StatementParser {
     /// Parses the whole text, a sequence of statements separated by semicolons.
     mutating func parseText() throws(ClassificationError.Reason) -> Classification {
         try advance()
+        var lastEnd: Int = 0
         while true {
             while token.isPunctuation(";") { try advance() }
             guard token.kind != .end else { break }
@@ -54,8 +55,10 @@ struct StatementParser {
             let office = result.statementCount == 1 ? try adminScopeAtVerb() : nil
             try parseStatement()
             guard isAtStatementEnd else { throw .unexpectedWord }
+            lastEnd = token.kind == .end ? lexer.text.count : token.range.lowerBound
             result.adminScope = office.flatMap { result.classes == $0.allowedClasses ? $0 : nil }
         }
+        if result.statementCount == 1, dynamicSQLDepth == 0, beginsWithComment(after: lastEnd) { result.semicolonBeforeComment = lastEnd }
         if result.statementCount == 0 {
             guard lexer.hasPassedComment else { throw .empty }
             // The server treats a text with only comments as a statement that does nothing.
@@ -70,6 +73,11 @@ struct StatementParser {
             try refuseLexicalChange()
         }
         return result
+    }
+
+    /// The rest of the text has no token but semicolons. It may also begin with the end of an executable comment.
+    private func beginsWithComment(after offset: Int) -> Bool {
+        lexer.text[offset...].first { $0 > UInt8(ascii: " ") && $0 != UInt8(ascii: ";") }.map("#-/".utf8.contains) ?? false
     }
 
     /// Refuses a text that changes sql_mode or the character set, because the server would parse the rest under different rules.
