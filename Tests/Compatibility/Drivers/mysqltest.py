@@ -36,6 +36,13 @@ OF_ONE_NODE = re.compile(r"SET GLOBAL (SERVER_ID|\w+_LOG_FILE)=")
 DAMAGES_SERVER = re.compile(rb"(?i)(create|replace|drop|rename) +table +mysql\.|xa +prepare")
 
 
+def with_sourced_tests(file):
+    """A file may run another one with other settings."""
+    text = file.read_bytes()
+    sourced = [TESTS / "main" / name.decode() for name in re.findall(rb"source +(?:\S*/)?([\w-]+\.test)", text)]
+    return b"\n".join([text, *(other.read_bytes() for other in sourced if other.exists())])
+
+
 def copy_tests(home):
     copy = home / "tests"
     copy.mkdir()
@@ -234,7 +241,7 @@ def main():
     files = [
         file for file in sorted((TESTS / "main").glob("*.test"))
         if (not options.short or file.stem in SHORT) and (not options.only or any(re.search(text, file.stem) for text in options.only))]
-    alone = [file.name for file in files if DAMAGES_SERVER.search(file.read_bytes())]
+    alone = [file.name for file in files if DAMAGES_SERVER.search(with_sourced_tests(file))]
     groups = [[file.name for file in files if file.name not in alone], *([name] for name in alone)]
     # The rig has only one cluster.
     if RIG_PASSWORD:
