@@ -125,7 +125,9 @@ final class MySQLReplies: ReplySink {
         let isProof = end.infoMessage.first == 1
         var changes: [UInt8] = []
         if !isProof, !unsentStateChanges.isEmpty || !end.sessionTrackingData.isEmpty {
-            if capabilities.contains(.sessionTracking) { changes = sessionTracking.trackedChanges(of: unsentStateChanges + end.sessionTrackingData) }
+            if capabilities.contains(.sessionTracking) {
+                changes = sessionTracking.trackedChanges(of: unsentStateChanges + end.sessionTrackingData, status: status)
+            }
             unsentStateChanges = []
         }
         let status: ServerStatus = changes.isEmpty ? status : status.union(.sessionChanged)

@@ -241,6 +241,10 @@ extension ClusterTier {
                     #expect(driver.toldDatabase == ["d"])
                     try driver.run("SET time_zone='+01:00', lock_wait_timeout=9")
                     #expect(driver.toldVariables == ["time_zone", "+01:00"])
+                    for value in ["OFF", "ON"] {
+                        try driver.run("SET autocommit=\(value)")
+                        #expect(driver.toldVariables == ["autocommit", value])
+                    }
                     try driver.run("CREATE OR REPLACE TABLE t (v INT)")
                     #expect(driver.toldVariables == [])
                     try driver.run(

@@ -56,6 +56,9 @@ class Drivers:
         variables = {f"{driver}_TEST_{name}": value for driver in ("MYSQL", "PDO_MYSQL") for name, value in server.items()}
         variables |= {"MYSQL_TEST_PASSWD": PASSWORD, "PDO_MYSQL_TEST_PASS": PASSWORD, "PDO_MYSQL_TEST_DSN": f"mysql:host=127.0.0.1;port={port};dbname=test"}
         ran = self.run(["php", "run-tests.php", "-p", shutil.which("php"), "-q", "--no-progress", "--no-color", *tests], port, 1800, folder, **variables)
+        # The run through the node would overwrite these.
+        for file in folder.glob("ext/*/tests/*.diff") if port == servers.plain else []:
+            file.replace(file.with_suffix(".plain-diff"))
         return {name: outcome for outcome, name in re.findall(r"^(PASS|FAIL|SKIP|XFAIL|BORK|WARN)\b.*?\[ext/(\S+)\.phpt\]", ran.stdout, re.M)}
 
     def perl(self, port, servers):
@@ -84,7 +87,8 @@ class Drivers:
         server = {"HOST": "127.0.0.1", "PORT": str(port), "USER": USER, "PASSWORD": PASSWORD, "DATABASE": "test"}
         tests = ["test/integration/test_cursor.py" if self.short else "test/integration"]
         variables = {"LOCAL_DB": "local", **{f"TEST_DB_{name}": value for name, value in server.items()}}
-        return self.pytest(tests, port, self.source("mariadb==1.1.*") / "testing", **variables)
+        # This test dials a public address.
+        return self.pytest([*tests, "-k", "not test_conn_timeout_exception"], port, self.source("mariadb==1.1.*") / "testing", **variables)
 
     def aiomysql(self, port, servers):
         """Without its tests for SQLAlchemy, which are for an older one."""

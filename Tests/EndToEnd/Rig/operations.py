@@ -131,6 +131,7 @@ def change_members(rig: Rig) -> None:
     expect("No problem", first.machine, "ddbnode doctor")
     spare.power_on()
     expect("If site b is lost, writes go on", spare, f"ddbnode join {rig.token()} --listen db4:7001 --memory 1G --site b --no-vote")
+    wait("the site's name has spread", lambda: "If site b is lost" in first.machine.run("ddbnode", "status"), 30)
     first.machine.run("ddbnode", "switchover", "--site", "b", "--yes")
     spare.shell("ddbnode switchover --site default --yes; ddbnode vote db4 off --yes")
     wait("the nodes have one configuration", lambda: spare.run("ddbnode", "config", "diff"), 30)
