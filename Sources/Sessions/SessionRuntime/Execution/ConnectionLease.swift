@@ -22,8 +22,6 @@ final class ConnectionLease {
     var sqlModeBefore: String?
     /// Whether a kill has arrived. It may have found the connection idle, because the statement still waited for a check.
     var wasInterrupted: Bool = false
-    /// Whether the connection is in another session's database, which a USE that fails must not give to this one.
-    var isInOtherDatabase: Bool = false
     /// The record of the statement that was sent, if it may be DDL.
     var pendingDDL: PendingDDL.Entry? { didSet { pendingDDL?.isInFlight = true } }
     /// The reply that is being received.

@@ -184,9 +184,7 @@ final class LocalExecutor: StatementExecutor {
 
     /// Sends USE and waits for its reply, because the statement must not run in the wrong database if the USE fails.
     private func selectDatabaseAndRun(_ lease: ConnectionLease, _ statement: LocalStatement) {
-        guard let database = scope.localState.database, lease.connection.session.database != database else { return runner.run(statement, lease) }
-        if statement.statement.onlyChangesDatabase, statement.statement.form.isText {
-            lease.isInOtherDatabase = true
+        guard let database = scope.localState.database, lease.connection.session.database != database, !statement.statement.onlyChangesDatabase else {
             return runner.run(statement, lease)
         }
         guard connection.hasDeferredDatabase else {

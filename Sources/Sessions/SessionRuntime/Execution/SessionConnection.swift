@@ -103,12 +103,11 @@ final class SessionConnection {
 
     /// Ends the lease after a statement: pins the connection if it holds state, and releases it otherwise.
     func pinOrReleaseConnection(retainingDiagnostics: Bool = false) {
-        let isInOtherDatabase: Bool = lease?.isInOtherDatabase == true
         guard let connection = endLease() else { return }
         revertForbiddenSettings(connection)
         scope.localState.statementEnded()
         if connection.session.database != nil { hasDeferredDatabase = false }
-        if !hasDeferredDatabase, !isInOtherDatabase { scope.localState.databaseChanged(to: connection.session.database) }
+        if !hasDeferredDatabase { scope.localState.databaseChanged(to: connection.session.database) }
         connection.residue.lastSessionID = scope.identity.clientNumber
         pinOrRelease(connection, retainingDiagnostics: retainingDiagnostics)
     }

@@ -419,7 +419,6 @@ struct StatementRunner {
         // Writing the reply may have detected a disconnected client, which ends the lease.
         guard lease.isActive else { return }
         if result.warningCount > 0 { connection.residue.hasDiagnostics = true }
-        lease.isInOtherDatabase = false
         // The slave knows the name only in its client's character set.
         if let name = statement.classification.database, name.contains(where: { $0 > 0x7F }), let slave = scope.forwardedIdentity,
             slave.level >= .databaseNames
@@ -464,7 +463,7 @@ struct StatementRunner {
         releasePins(after: statement, stream, lease, succeeded: false)
         connections.pinOrReleaseConnection(retainingDiagnostics: true)
         // A failed USE leaves a pooled connection in its previous database, which may be another session's. Restore this session's own.
-        if connections.pinnedConnection == nil, statement.statement.onlyChangesDatabase { scope.localState.databaseChanged(to: database) }
+        if statement.statement.onlyChangesDatabase { scope.localState.databaseChanged(to: database) }
         statement.onOutcome(.failed(nil))
     }
 
