@@ -1,4 +1,5 @@
 package import AdminAPI
+import ClusterModel
 import Console
 import Maintenance
 import SystemIO
