@@ -9,7 +9,7 @@ import subprocess
 import sys
 import time
 
-from ScriptHarness.checks import exit_on_failure
+from ScriptHarness.checks import exit_on_failure, require
 from servers import HOST, RIG_PASSWORD, RigServers, Servers, client, network
 
 HERE = pathlib.Path(__file__).parent
@@ -178,6 +178,11 @@ def reason(file, statement, part, known):
 class Run:
     def __init__(self, home, servers):
         self.home, self.known, self.tests = home, known_differences(), copy_tests(home)
+        # Events show the server ID, which changes with the master. InnoDB would refresh its estimates at another moment on each side.
+        server_id = client(servers.master, "SELECT @@server_id").stdout.strip()
+        for port, settings in [(servers.plain, f", GLOBAL server_id={server_id}"), (servers.master, "")]:
+            made = client(port, f"SET GLOBAL innodb_stats_auto_recalc=OFF{settings}")
+            require(made.returncode == 0, made.stderr)
         # The rig's databases are on other machines, and refuse statements that use their files.
         self.plain, self.master = Place(servers.plain, self.tests), Place(servers.master, self.tests, home / "client" if RIG_PASSWORD else None)
 
@@ -191,13 +196,16 @@ class Run:
         began = time.monotonic()
         ports = [self.plain.port, self.master.port]
         straight = self.plain.end(sides[0][1], began + SECONDS, ports)
-        through = self.master.end(sides[1][1], began + max(3 * SECONDS, 5 * (time.monotonic() - began)) if straight else 0, ports)
+        # A file with a known difference may wait for ever. For the others, the limit only detects a hang.
+        why, _ = reason(f"main/{file.name}", "", "", self.known)
+        through = self.master.end(sides[1][1], began + (3 if why else 15) * SECONDS if straight else 0, ports)
+        if (seconds := time.monotonic() - began) > 2 * SECONDS:
+            print(f"({file.stem} took {seconds:.0f} s)", file=sys.stderr, flush=True)
         if straight is None:
             return "skipped: takes too long", []
         if sides[0][1].returncode == NOT_SUPPORTED:
             return "skipped: not supported", []
         if through is None:
-            why, _ = reason(f"main/{file.name}", "", "", self.known)
             return (f"known: {why}", []) if why else ("different", ["it did not end"])
         why, unknown = None, []
         for statement, part in differences(straight, through, self.home):
@@ -225,6 +233,7 @@ def run_files(names, home, ddbnode, counts):
             for difference in unknown[:10]:
                 print(f"{file.name}: {difference}\n", flush=True)
         run.master.clear()
+        client(servers.master, "SET GLOBAL innodb_stats_auto_recalc=DEFAULT")
     finally:
         servers.end()
 

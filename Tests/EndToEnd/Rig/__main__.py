@@ -9,7 +9,7 @@ import time
 from collections.abc import Callable
 from pathlib import Path
 
-from ScriptHarness.checks import CheckError, exit_on_failure
+from ScriptHarness.checks import CheckError, exit_on_failure, require
 from ScriptHarness.cluster import ROOT
 from ScriptHarness.rig import Rig, rig
 
@@ -27,6 +27,7 @@ def main(suite: str, packages: str, form: str, *scenarios: str) -> None:
     # An exception unwinds the blocks that remove the machines.
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
     began = time.monotonic()
+    failed: list[str] = []
     with rig(suite, Path(packages), keep=ROOT / ".build/rig-logs" / suite) as machines:
         machines.create_cluster()
         print(f"ok set-up ({time.monotonic() - began:.0f} s): {machines.command('--version').strip()} on MariaDB {machines.sql('SELECT VERSION()')}")
@@ -34,11 +35,16 @@ def main(suite: str, packages: str, form: str, *scenarios: str) -> None:
             began = time.monotonic()
             try:
                 result = SCENARIOS[name](machines, form == "long")
+            except oracles.SuiteError as error:
+                print(f"FAILED {name}: {error}")
+                failed.append(name)
+                continue
             except OSError as error:
                 raise CheckError(f"FAILED {name}: {type(error).__name__}: {error}") from error
             except CheckError as error:
                 raise CheckError(f"FAILED {name}: {error}") from error
             print(f"ok {name} ({time.monotonic() - began:.0f} s): {result}")
+        require(not failed, f"FAILED: {', '.join(failed)}")
 
 
 main(*sys.argv[1:])

@@ -6,7 +6,7 @@ import random
 from Generated import logins as logins_oracle
 from Generated import replay as replay_oracle
 from Generated.testbed import Testbed
-from ScriptHarness.checks import require
+from ScriptHarness.checks import CheckError
 from ScriptHarness.cluster import ROOT
 from ScriptHarness.network import entered
 from ScriptHarness.processes import attempt
@@ -15,6 +15,10 @@ from ScriptHarness.rig import ADMIN_PASSWORD, GATEWAY, OUTSIDE, Rig
 SHORT_DRIVERS = ["oracle", "mysqlclient", "sqlalchemy", "django", "client"]
 LONG_DRIVERS = [*SHORT_DRIVERS, "programs", "go", "php", "perl", "node", "aiomysql", "connector"]
 SUITE_SECONDS_MAX = 4 * 3600
+
+
+class SuiteError(CheckError):
+    """A suite that runs beside a plain server has failed. It has caused no fault, so later scenarios can use the cluster."""
 
 
 def logins(rig: Rig, _: bool) -> str:
@@ -30,7 +34,8 @@ def compare(rig: Rig, name: str, *arguments: str) -> str:
         code, _ = attempt(ROOT / "scripts/test/compatibility.sh", *arguments, seconds=SUITE_SECONDS_MAX, stdout=file,
                           env=os.environ | {"DDBNODE": "none", "DDBNODE_RIG_PASSWORD": ADMIN_PASSWORD})
     printed = log.read_text(errors="replace")
-    require(code == 0, f"{log} ends with:\n{printed[-6000:]}")
+    if code != 0:
+        raise SuiteError(f"{log} ends with:\n{printed[-6000:]}")
     return "\n" + printed[max(printed.rfind("\nsuite "), printed.rfind("\nmysqltest through")):].strip()
 
 
