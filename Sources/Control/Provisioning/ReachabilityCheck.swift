@@ -10,6 +10,9 @@ import Telemetry
 ///
 /// A node that only one side can reach still replicates. It fails later, when it is needed as master.
 struct ReachabilityCheck {
+    /// The member first looks this machine's name up, which takes 30 s if three name servers are silent.
+    private static let timeoutMs: Int = 40_000
+
     let installation: Installation
     let issuer: NodeAddress
     let secret: [UInt8]
@@ -31,9 +34,11 @@ struct ReachabilityCheck {
             guard let address = NodeAddress(member.address) else { return nil }
             terminal.progress("testing the connections to and from node \(member.id)")
             do throws(CommandFailure) {
-                let reply: CommandConnection.Reply = try client(of: address).request(".reach \(own)")
+                let reply: CommandConnection.Reply = try client(of: address).request(
+                    ".reach \(own)", timeoutMs: Self.timeoutMs)
                 guard reply["reached"] == "no" else { return nil }
-                return "Node \(member.id) at \(address) cannot connect to \(own): \(reply["why"] ?? "-")."
+                let reason: String = reply["why"]?.replacing("_", with: " ") ?? "-"
+                return "Node \(member.id) at \(address) cannot connect to \(own): \(reason)."
             } catch {
                 return error.code == .unavailable
                     ? "This machine cannot connect to node \(member.id) at \(address), which runs." : nil

@@ -35,6 +35,16 @@ def check_logins(rig: Rig) -> None:
     require(len(asked) <= 2 * len(rig.services), f"{LOGINS} logins have caused {len(asked)} queries")
 
 
+def join(rig: Rig) -> None:
+    """No member has looked the new machine's name up before."""
+    rig.spare.power_on()
+    rig.spare.run("ddbnode", "join", rig.token(), "--listen", "db4:7001", "--memory", "1G")
+    rig.services[0].machine.run("ddbnode", "remove", "db4", "--yes")
+    rig.spare.shell("systemctl disable --now ddbnode; rm -r /etc/ddbnode /var/lib/ddbnode")
+    rig.spare.power_off()
+    rig.wait_until_well()
+
+
 def move(rig: Rig) -> None:
     """A slave gets another address under its name, as a pod does, and then becomes master."""
     service = next(service for service in rig.services if service is not rig.master())
@@ -54,6 +64,8 @@ def run(rig: Rig, is_long: bool) -> str:
     check_logins(rig)
     rig.name_servers[0].is_silent = True
     times = [fail_over(rig, 1)]
+    if is_long:
+        join(rig)
     rig.name_servers[1].is_silent = True
     rig.application.run("systemctl", "restart", "ddbnode")
     times.append(fail_over(rig, 2))

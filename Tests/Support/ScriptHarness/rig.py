@@ -83,7 +83,9 @@ class Rig(Cluster):
         self.suite, self.packages = suite, packages
         node_layers, gateway_layers = self.install(clean_root(suite))
         self.hosts: dict[str, str] = {}
-        steps = [f"netns attach {OUTSIDE} {os.getpid()}", f"netns add {SWITCH}", f"-n {SWITCH} link add bridge up type bridge"]
+        # Without a MAC address of its own, the bridge takes a port's, and the name servers fall silent when that port leaves.
+        steps = [f"netns attach {OUTSIDE} {os.getpid()}", f"netns add {SWITCH}"]
+        steps += [f"-n {SWITCH} link add bridge up address 02:00:00:00:00:01 type bridge"]
         steps += [f"-n {SWITCH} address add {address}/24 dev bridge" for address in NAME_SERVERS]
         require(all(ip(step) for step in steps), "the network cannot be created")
         with entered(SWITCH):

@@ -26,6 +26,14 @@ import SystemIO
 
     /// `done` receives the reason why no connection could be opened, or nil if one could.
     func reach(_ target: NodeAddress, _ done: @escaping @LoopActor (String?) -> Void) {
+        // The first lookup of a name can take longer than a connection may, and would then look like a closed port.
+        HostAddresses.shared.resolve(target.host, .lookUpFirst, on: context.loop) { answer in
+            if case .failure(let error) = answer { return done(error.reason) }
+            connect(to: target, done)
+        }
+    }
+
+    private func connect(to target: NodeAddress, _ done: @escaping @LoopActor (String?) -> Void) {
         // The closure keeps the dialer until it has finished.
         var dialer: Dialer?
         dialer = Dialer(context.loop, for: context, host: target.host, port: target.port, timeoutMs: Self.connectTimeoutMs) { _, result in
@@ -41,7 +49,7 @@ import SystemIO
         var pendingCount: Int = others.count
         guard pendingCount > 0 else { return addMachineFacts(to: facts, done) }
         for member in others {
-            reach(address(member)) { reason in
+            connect(to: address(member)) { reason in
                 facts[.unreachable, "\(member.id)"] = reason
                 pendingCount -= 1
                 if pendingCount == 0 { addMachineFacts(to: facts, done) }
