@@ -196,16 +196,13 @@ class Run:
         began = time.monotonic()
         ports = [self.plain.port, self.master.port]
         straight = self.plain.end(sides[0][1], began + SECONDS, ports)
-        # A file with a known difference may wait for ever. For the others, the limit only detects a hang.
-        why, _ = reason(f"main/{file.name}", "", "", self.known)
-        through = self.master.end(sides[1][1], began + (3 if why else 15) * SECONDS if straight else 0, ports)
-        if (seconds := time.monotonic() - began) > 2 * SECONDS:
-            print(f"({file.stem} took {seconds:.0f} s)", file=sys.stderr, flush=True)
+        through = self.master.end(sides[1][1], began + max(3 * SECONDS, 5 * (time.monotonic() - began)) if straight else 0, ports)
         if straight is None:
             return "skipped: takes too long", []
         if sides[0][1].returncode == NOT_SUPPORTED:
             return "skipped: not supported", []
         if through is None:
+            why, _ = reason(f"main/{file.name}", "", "", self.known)
             return (f"known: {why}", []) if why else ("different", ["it did not end"])
         why, unknown = None, []
         for statement, part in differences(straight, through, self.home):
