@@ -35,7 +35,7 @@ package enum ExecutionOutcome: Equatable {
     case masterUnreachable(String)
     /// The session's state on the master was lost before the statement, which did not run.
     case stateLost
-    /// The connection to the master broke after the statement was sent, so its effect is unknown.
+    /// The connection broke after the statement was sent, so its effect is unknown. A local executor reports this only for a query.
     case connectionLost
     /// The connection broke after sending a COMMIT or an autocommit write that has an ID. `lostOtherState`: more than the transaction was lost.
     indirect case commitInDoubt(TransactionID, lostOtherState: Bool, autocommit: LostWrite? = nil)

@@ -41,6 +41,8 @@ package struct SessionMachine {
         case error(ReplyError)
         indirect case ok(ResultEnd)
         case answerFromNode(NodeQuery)
+        /// The connection ends without a reply.
+        case closeConnection
     }
 
     private enum Phase {
@@ -609,7 +611,14 @@ package struct SessionMachine {
             if mayHaveChanged, let wait = backOff(context, wasRefusedLocally: true) { return wait }
             refusal = error.code
             ending = .error(error)
-        case .masterUnreachable, .stateLost, .connectionLost, .commitInDoubt: preconditionFailure("only forwarding ends like this")
+        case .connectionLost:
+            // The forwarding node repeats a query whose connection ends without a reply, and has the next master check that.
+            if state.isForwarded { return reply(.closeConnection) }
+            request.options.isRepetition = true
+            if let wait = backOff(context) { return wait }
+            refusal = .node(.connectionLost)
+            ending = .error(.masterConnectionLost)
+        case .masterUnreachable, .stateLost, .commitInDoubt: preconditionFailure("only forwarding ends like this")
         }
         let adjustments = state.recordLocalFailure(statement.classification, refusal: refusal, role: context.node.role)
         if context.connection.hasTransactionID || !statement.classification.beginsWriteTransaction && !state.local.inTransaction {

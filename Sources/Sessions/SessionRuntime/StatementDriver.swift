@@ -21,6 +21,7 @@ protocol StatementPipeline: AnyObject {
     func replayEnded()
     /// The session's named locks are gone, and another client may take them.
     func namedLocksLost()
+    func close()
 }
 
 /// Performs the actions of a session's `SessionMachine`, and feeds their results back to it. It makes no decisions itself.
@@ -196,6 +197,7 @@ final class StatementDriver {
         let tls = scope.identity
         switch reply {
         case .alreadyWritten: break
+        case .closeConnection: return pipeline?.close() ?? ()
         case .error(let error): replies.failed(error)
         case .ok(let end):
             if environment.role == .slave, let position = end.position { environment.sharedState.sessions.recordAcknowledged(position) }

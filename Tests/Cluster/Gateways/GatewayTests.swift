@@ -132,6 +132,31 @@ extension ClusterTier {
             }
         }
 
+        @Test func `a read that a switchover breaks off runs again, unless a view may have hidden a write in it`() throws {
+            try run { cluster, machines, port in
+                try startGateway(machines, port: port, through: cluster.master)
+                for sql in [
+                    "CREATE FUNCTION touch() RETURNS INT BEGIN UPDATE t SET v = v + 1; RETURN 1; END",
+                    "CREATE VIEW slow_write AS SELECT SLEEP(3) + touch()", "CREATE VIEW slow AS SELECT SLEEP(3)",
+                ] { try Driver(cluster.master, database: "d").run(sql) }
+                func read(_ view: String) throws -> [Background<[String]>] {
+                    try [nil, cluster.master.driverSocket].map { socket in
+                        nonisolated(unsafe) let driver = try Driver(socket: socket, port: port, database: "d")
+                        try driver.run("SET SESSION tx_isolation = 'READ-COMMITTED'")
+                        return Background { try driver.run("SELECT * FROM \(view)") }
+                    }
+                }
+                let (plain, writing) = try (read("slow"), read("slow_write"))
+                try waitUntil("the reads run") { try cluster.master.root("SHOW PROCESSLIST").ranges(of: "FROM slow").count == 4 }
+                try cluster.switchOver(to: cluster.slave(1))
+                for read in plain { #expect(try read.value() == ["0"]) }
+                for read in writing {
+                    let text = #expect(throws: DriverError.self) { try read.value() }?.text
+                    #expect(text?.contains("check whether it took effect") == true)
+                }
+            }
+        }
+
         @Test func `a COMMIT passes a global read lock that waits for its row locks`() throws {
             try run { cluster, machines, port in
                 try startGateway(machines, port: port, through: cluster.master)

@@ -477,11 +477,15 @@ struct StatementRunner {
 
     private func connectionLost(_ statement: LocalStatement, _ error: DatabaseError, _ stream: ReplyStream, _ lease: ConnectionLease) {
         let pins = scope.localPins
-        if statement.mayBeRerouted, environment.isLosingDatabase, !stream.hasSentToClient, hasNoEffect(statement.statement),
+        let isQuery: Bool = statement.statement.form.executesStatement && statement.classification.isPlainRead
+        if statement.mayBeRerouted, environment.isLosingDatabase, !stream.hasSentToClient,
+            isQuery || statement.statement.form.isPreparation || statement.statement.changesOnlySession,
             pins.isEmpty || scope.state.canSuspend(executor.connectionFacts)
         {
             if pins.isEmpty { connections.discardUnusedConnection() } else { executor.giveUpLeasedConnection() }
-            return statement.onOutcome(.rejected(.localConnectionLost(error, hadState: false)))
+            // A query can write only through a view that calls a function.
+            let mayHaveWritten: Bool = isQuery && error.number != DatabaseError.closed.number && environment.sharedState.sessionViewFlag.mayExist
+            return statement.onOutcome(mayHaveWritten ? .connectionLost : .rejected(.localConnectionLost(error, hadState: false)))
         }
         connections.discardWithSessionState(lease.connection)
         if statement.mayRetry, pins.isEmpty, !stream.hasSentToClient, environment.mayRetryRead(statement.classification, after: error) {
@@ -497,12 +501,6 @@ struct StatementRunner {
         stream.sendError(
             statement.classification.isKill ? error.reply : .localConnectionLost(error, hadState: !pins.isEmpty, isRolledBack: isRolledBack))
         statement.onOutcome(.failed(.node(.connectionLost)))
-    }
-
-    /// A query can write only through a view that calls a function.
-    private func hasNoEffect(_ statement: Statement) -> Bool {
-        if statement.form.isPreparation || statement.changesOnlySession { return true }
-        return statement.form.executesStatement && statement.classification.isPlainRead && !environment.sharedState.sessionViewFlag.mayExist
     }
 
     /// Whether the server refused a write because this node is a slave, or was one when the connection was set up.
@@ -526,10 +524,11 @@ struct StatementRunner {
         connections.pinOrReleaseConnection()
         // The server's own message names options that a client cannot know of.
         let advice = "nothing of it was done: send it to the master at \(environment.node.masterDescription)"
-        let error =
+        var error: ReplyError =
             environment.role == .master
             ? ReplyError(.notReady, "the master is being changed, and nothing of this was done; try again shortly")
             : ReplyError(.notMaster, "this changes data, possibly through a function, and a slave is read-only; \(advice)")
+        if statement.options.isRepetition, statement.classification.isPlainRead { error = .notRepeated("it writes through a view") }
         if mayBeRerouted { return statement.onOutcome(.rejected(error)) }
         stream.sendError(error)
         statement.onOutcome(.failed(error.code))
