@@ -154,9 +154,9 @@ let product: [Target] = [
     module(
         "Sources/Sessions/SessionRuntime",
         [
-            "AdminAPI", "AdminService", "Authentication", "CSystem", "ClusterModel", "Consensus", "DequeModule", "Digests", "EventLoop",
-            "LocalDatabase", "MariaDBConnector", "MySQLProtocol", "NodeConfig", "NodeCore", "NodeLogging", "PeerProtocol", "SessionMachine",
-            "StatementGate", "SystemIO", "TLS", "Telemetry", "TextProtocol",
+            "AdminAPI", "AdminService", "Authentication", "BinlogFormat", "CSystem", "ClusterModel", "Consensus", "DequeModule", "Digests",
+            "EventLoop", "LocalDatabase", "MariaDBConnector", "MySQLProtocol", "NodeConfig", "NodeCore", "NodeLogging", "PeerProtocol",
+            "ReplicationLog", "SessionMachine", "StatementGate", "SystemIO", "TLS", "Telemetry", "TextProtocol",
         ]),
     pure("Sources/Sessions/SessionMachine", ["ClusterModel", "MySQLProtocol", "StatementGate"]),
     module(

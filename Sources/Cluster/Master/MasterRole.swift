@@ -33,6 +33,10 @@ import SystemIO
     package private(set) var takeover: TakeoverDriver?
     /// The end of the log when this node began to lead, or nil until that is known.
     package private(set) var inheritedLogEnd: Position?
+    package var term: MasterTerm { MasterTerm(serverID: delegate.serverID, run: databaseRun) }
+    /// Nil unless the term has begun with a takeover.
+    package internal(set) var termStart: TermStart?
+    private var databaseRun: UInt32 = .random(in: 0 ... .max)
     private var rebuildTurns = RebuildTurns()
     /// The journal during a takeover, when it holds transactions that the database has yet to apply. Nil otherwise.
     package var journal: Journal? { takeover?.replica.journal }
@@ -189,6 +193,8 @@ import SystemIO
     }
 
     package func databaseIsDown() {
+        databaseRun &+= 1
+        termStart = nil
         positionPoll.stop()
         delegate.transactionIDs.stopMaintenance()
         commitGate.databaseIsDown()

@@ -187,9 +187,20 @@ import SystemIO
                 self.master.commitGate.databaseIsUp(binlog: Position(self.epochMarker)) { [weak self] problem in
                     guard let self, !self.hasEnded else { return }
                     if let problem { return self.failTakeover(problem) }
-                    self.enableWrites()
+                    self.recordTermStart()
                 }
             }
+        }
+    }
+
+    private func recordTermStart() {
+        context.database.binlog.readEnd { [weak self] end in
+            guard let self, !hasEnded else { return }
+            master.termStart = end.map {
+                TermStart(
+                    predecessors: journal.history.writersSinceLastWrite, binlogDirectory: context.replicationLog.binlogDirectory, coordinates: $0)
+            }
+            enableWrites()
         }
     }
 

@@ -27,6 +27,8 @@ package import NodeConfig
     package let hasRecentReaders = SharedFlag()
     /// Set if the last `SequenceRepair` failed.
     package internal(set) var sequenceProblem: String?
+    /// The sequences that the last `SequenceRepair` found, or nil if it could not list them.
+    package internal(set) var sequences: [SequenceName]?
     let loop: EventLoop
     private let dataDirectory: String
 

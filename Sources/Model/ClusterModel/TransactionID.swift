@@ -22,6 +22,11 @@ package struct TransactionID: Hashable, Sendable, CustomStringConvertible {
     /// The text that the automatic IDs of this time begin with.
     package static func automaticPrefix(unixTimeMs: UInt64) -> String { "\(automaticNamespace)\(String(unixTimeMs | 1 << 48, radix: 16))-" }
 
+    /// Whether this is an automatic ID that a master may have deleted by this time. Half of its lifetime allows for the difference between clocks.
+    package func mayHaveExpired(unixTimeMs: UInt64) -> Bool {
+        isAutomatic && description < Self.automaticPrefix(unixTimeMs: unixTimeMs - min(unixTimeMs, UInt64(Self.automaticLifetimeMs / 2)))
+    }
+
     private init(unchecked text: String) {
         description = text
         isAutomatic = text.hasPrefix(Self.automaticNamespace)

@@ -1,6 +1,7 @@
 package import ClusterModel
 package import Consensus
 package import NodeConfig
+package import ReplicationLog
 package import StatementGate
 
 /// The node state that client sessions need. Each event loop has its own copy, so the state never changes while a session reads it.
@@ -21,6 +22,9 @@ package struct NodeFacts: Sendable, Equatable {
     /// How often the node has become master or stopped being master.
     package var roleChangeCount = 0
     package var epoch = Epoch(rawValue: 0)
+    /// These two are nil unless this node is master.
+    package var term: MasterTerm?
+    package var termStart: TermStart?
     /// The master's address, if this node knows it.
     package var masterAddress: NodeAddress?
     /// The loop time at which this node last heard from the previous master.

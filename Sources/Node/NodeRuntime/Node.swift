@@ -61,6 +61,7 @@ import TableChecksums
         context, duty: { [unowned self] in database.settingsDuty }, mysqlAddress: { [unowned self] in reporter.reachableMySQLAddress },
         changed: { [unowned self] in
             clients.nodeChanged()
+            clientAccess.sequenceKeeper?.forgetList()
             database.importPhaseChanged()
         })
     private(set) lazy var backup: BackupService = BackupService(context, delegate: self)

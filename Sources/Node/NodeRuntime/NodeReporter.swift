@@ -79,6 +79,7 @@ import Telemetry
         facts.roleChangeCount = roles.roleChangeCount
         // A master that is stepping down reports its own epoch to waiting requests, even if the election has moved to a later epoch.
         facts.epoch = roles.current.master?.epoch ?? elections.epoch
+        if roles.isMaster, let master = roles.current.master { (facts.term, facts.termStart) = (master.term, master.termStart) }
         facts.masterPortAddress = masterPortAddress
         facts.masterMySQLAddress = masterMySQLAddress
         facts.masterAddress = roles.masterAddress

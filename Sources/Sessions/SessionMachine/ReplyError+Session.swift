@@ -37,6 +37,11 @@ extension ReplyError {
         return error
     }()
 
+    static let partlyRolledBack: ReplyError = ReplyError(
+        .connectionLost,
+        "the connection to the master or its database was lost: the transaction is rolled back, but any change that it made to a non-transactional "
+            + "table may stay; check before you begin it again")
+
     static let committedWithoutResult = ReplyError(
         .connectionLost, "the master was lost after it committed this statement, but its result is not known; do not send it again")
 

@@ -41,6 +41,8 @@ package struct NodeConditions {
     package var roleChangeCount = 0
     /// A number that changes whenever the master is lost or replaced.
     package var masterGeneration = 0
+    /// Nil unless this node is master.
+    package var term: MasterTerm?
     /// These two follow `failover.replay`.
     package var replaysTransactions = false, replaysAutocommitWrites = false
     package var knowsMaster = false

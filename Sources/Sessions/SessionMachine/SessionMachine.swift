@@ -238,12 +238,8 @@ package struct SessionMachine {
         case .askAgain(let delayMs): return [.lookUpCommit(commit.id, afterMs: delayMs)]
         case .committed(let gtid):
             let position = gtid.map { Position($0) } ?? context.appliedPosition
-            state.forwarding.commitResolved(lostOtherState: commit.lostOtherState)
-            guard let write = commit.autocommit else { return replyWithOK(at: position) }
-            guard var result = write.result else { return replyWithError(.committedWithoutResult) }
-            result.position = position
-            state.recordRecoveredWrite(result, role: context.node.role)
-            return reply(.ok(result))
+            state.forwarding.commitRecovered(at: position, lostOtherState: commit.lostOtherState)
+            return [.adjust(.closeMasterConnection)] + replyToRecoveredCommit(commit, at: position, context)
         case .rolledBack:
             state.forwarding.commitResolved(lostOtherState: commit.lostOtherState)
             if commit.lostOtherState {
@@ -252,13 +248,22 @@ package struct SessionMachine {
                 return [.adjust(.closeMasterConnection)] + replyWithError(.masterStateLost)
             }
             guard commit.autocommit?.hasReachedClient == false else { return replyWithError(.commitRolledBack) }
-            // With the same ID, at most one attempt can commit even if the first is still on its way.
-            request.options = RunOptions(isRepetition: true, outcomeID: commit.id)
+            // The first attempt may still be on its way. If the master has not fenced its ID, only sharing that ID keeps both from committing.
+            let isFenced: Bool = state.forwarding.masterLevel >= .fencedRecovery
+            request.options = RunOptions(isRepetition: true, outcomeID: isFenced ? .makeAutomatic(unixTimeMs: context.unixTimeMs) : commit.id)
             return context.nowMs < commit.deadlineMs ? retryStatement(context) : replyWithError(.commitRolledBack)
         case .unknown:
             state.recordForwardingLoss(.connectionLost, statement.classification)
             return replyWithError(.masterConnectionLost)
         }
+    }
+
+    private mutating func replyToRecoveredCommit(_ commit: LostCommit, at position: Position, _ context: SessionContext) -> [Action] {
+        guard let write = commit.autocommit else { return replyWithOK(at: position) }
+        guard var result = write.result else { return replyWithError(.committedWithoutResult) }
+        result.position = position
+        state.recordRecoveredWrite(result, role: context.node.role)
+        return reply(.ok(result))
     }
 
     /// Records a KILL of the request. If the request has not run yet, it never will.

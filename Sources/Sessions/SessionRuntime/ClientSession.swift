@@ -341,6 +341,15 @@ package final class ClientSession: IterationEndWork {
             guard scope.state.isForwarded else { return answer(ReplyError(.badRequest, "only another node may send this request")) }
             scope.localState.databaseChanged(to: name)
             answer([])
+        case .checkNames(let names):
+            guard scope.state.isForwarded, identity.maySendRequests else {
+                return answer(ReplyError(.badRequest, "only another node may send this request"))
+            }
+            statementDriver.mayReachNonTransactionalTable(names) { [self] mayLast in
+                guard client != nil else { return }
+                guard let mayLast else { return answer(ReplyError(.notMaster, "this node cannot read the master's tables now")) }
+                answer(mayLast ? [] : ForwardingStep.noLastingWritesReply)
+            }
         case .resetConnection:
             guard identity.maySendRequests else { return answer(.authRequired) }
             let kept: [UInt8]? = database

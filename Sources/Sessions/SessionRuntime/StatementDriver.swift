@@ -275,6 +275,18 @@ final class StatementDriver {
         }
     }
 
+    /// Calls `done` with the master's answer, or with nil if no master can give one now.
+    func mayReachNonTransactionalTable(_ names: Set<String>, done: @escaping (Bool?) -> Void) {
+        guard environment.role == .master else {
+            guard !scope.state.isForwarded else { return done(nil) }
+            return ensureForwardingExecutor().sendStatelessRequest(.checkNames(names)) {
+                if case .succeeded(_, let fields) = $0 { done(fields != ForwardingStep.noLastingWritesReply) } else { done(nil) }
+            }
+        }
+        guard environment.conditions.notReadyError == nil else { return done(nil) }
+        environment.objects(reaching: .nonTransactionalTable) { done($0?.mayBeNamed(by: names)) }
+    }
+
     /// Forwards `.outcome`, and answers it with an error if the master cannot.
     func askMasterForOutcome(of id: TransactionID) {
         func unknown(_ reason: String) -> SessionMachine.Reply {

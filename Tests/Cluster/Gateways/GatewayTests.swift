@@ -14,17 +14,9 @@ extension ClusterTier {
             }
         }
 
-        private func startGateway(_ machines: Machines, port: UInt16, through node: NodeProcess, waitMs: Int? = nil) throws {
-            let arguments = [
-                "--role", "gateway", "--master", "127.0.0.1:\(node.port)", "--mysql-listen", "127.0.0.1:\(port)", "--http-listen", "off",
-            ]
-            try machines.start("gateway", waitMs.map { ["DDBNODE_FAILOVER_CLIENT_WAIT_MS=\($0)"] } ?? [], arguments)
-            try waitUntil("the gateway listens") { (try? Client(port: port)) != nil }
-        }
-
         @Test func `clients that never retry see no error when nodes are killed, frozen, stopped or replaced`() throws {
             try run { cluster, machines, port in
-                try startGateway(machines, port: port, through: cluster.slave(1), waitMs: 30_000)
+                try machines.startGateway(port: port, through: cluster.slave(1), waitMs: 30_000)
                 let writers = Writers(port: port)
                 for fault in ["kill", "freeze", "stop", "switchover"] {
                     try writers.awaitProgress()
@@ -47,7 +39,7 @@ extension ClusterTier {
         /// `DDBNODE_KILLS` sets the number of kills. A rolling restart follows the first and every fifth after it.
         @Test func `nor do they when any node is killed, or all are restarted in turn`() throws {
             try run { cluster, machines, port in
-                try startGateway(machines, port: port, through: cluster.master)
+                try machines.startGateway(port: port, through: cluster.master)
                 let writers = Writers(port: port)
                 let kills = getenv("DDBNODE_KILLS").flatMap { Int(String(cString: $0)) } ?? 1
                 for round in 0..<kills {
@@ -69,13 +61,13 @@ extension ClusterTier {
         @Test func `a gateway starts without its configured node, and names the nodes that it cannot reach`() throws {
             try run { cluster, machines, port in
                 let seed = cluster.slave(1)
-                try startGateway(machines, port: port, through: seed)
+                try machines.startGateway(port: port, through: seed)
                 try Driver(socket: nil, port: port).run("DO 1")
                 try machines.start("twin", [], ["--role", "gateway", "--master", "127.0.0.1:\(seed.port)", "--mysql-listen", "127.0.0.2:\(port)"])
                 #expect(try machines.waitForEnd("twin") == 2 && machines.log("twin").contains("used by another running ddbnode"))
                 machines.kill("gateway")
                 seed.kill()
-                try startGateway(machines, port: port, through: seed, waitMs: 1000)
+                try machines.startGateway(port: port, through: seed, waitMs: 1000)
                 let driver = try waitFor("it serves") { try? Driver(socket: nil, port: port) }
                 for node in cluster.nodes { node.kill() }
                 try waitUntil("it has noticed") { machines.log("gateway").contains("reaches no node") }
@@ -86,7 +78,7 @@ extension ClusterTier {
 
         @Test func `a syntax error is the server's own, and leaves the transaction replayable`() throws {
             try run { cluster, machines, port in
-                try startGateway(machines, port: port, through: cluster.master)
+                try machines.startGateway(port: port, through: cluster.master)
                 let driver = try Driver(socket: nil, port: port, database: "d")
                 let errors = ["SELEKT", "SELECT 'a", "INSERT INTO t (v) VALUES (2); INSERT INTO t (v) VALUES (3)", "COMMIT; SELEKT"]
                 for sql in errors {
@@ -110,7 +102,7 @@ extension ClusterTier {
 
         @Test func `a session keeps its database in every character set, through a reset and a change of master`() throws {
             try run { cluster, machines, port in
-                try startGateway(machines, port: port, through: cluster.master)
+                try machines.startGateway(port: port, through: cluster.master)
                 // Each name is what the bytes of the one before it mean in latin1.
                 for name in ["é", "Ã©", "ÃƒÂ©"] { try Driver(cluster.master).run("CREATE DATABASE `\(name)`") }
                 let hex = ["utf8mb4": "C3A9", "latin1": "C383C2A9"]
@@ -134,7 +126,7 @@ extension ClusterTier {
 
         @Test func `a read that a switchover breaks off runs again, unless a view may have hidden a write in it`() throws {
             try run { cluster, machines, port in
-                try startGateway(machines, port: port, through: cluster.master)
+                try machines.startGateway(port: port, through: cluster.master)
                 for sql in [
                     "CREATE FUNCTION touch() RETURNS INT BEGIN UPDATE t SET v = v + 1; RETURN 1; END",
                     "CREATE VIEW slow_write AS SELECT SLEEP(3) + touch()", "CREATE VIEW slow AS SELECT SLEEP(3)",
@@ -159,7 +151,7 @@ extension ClusterTier {
 
         @Test func `a COMMIT passes a global read lock that waits for its row locks`() throws {
             try run { cluster, machines, port in
-                try startGateway(machines, port: port, through: cluster.master)
+                try machines.startGateway(port: port, through: cluster.master)
                 let holder = try Driver(socket: nil, port: port, database: "d")
                 nonisolated(unsafe) let waiter = try Driver(socket: nil, port: port, database: "d")
                 nonisolated(unsafe) let dump = try Driver(cluster.master)
@@ -181,7 +173,7 @@ extension ClusterTier {
 
         @Test func `its sessions are listed and killed from any node, and finish their transactions when it stops`() throws {
             try run { cluster, machines, port in
-                try startGateway(machines, port: port, through: cluster.master)
+                try machines.startGateway(port: port, through: cluster.master)
                 nonisolated(unsafe) let victim = try Driver(socket: nil, port: port, database: "d")
                 let id = try victim.run("SELECT CONNECTION_ID()")[0]
                 #expect(id == "\(victim.threadID)")

@@ -67,6 +67,17 @@ private final class FrameClient {
         return try error()
     }
 
+    /// Sends the identity of session 1 of node 2.
+    func identify(level: UInt8) throws {
+        try send([11, 1, 0, 0x80, 0x40, 0] + [UInt8](repeating: 0, count: 8) + [level, 0])
+        #expect(try error() == nil)
+    }
+
+    func write(_ sql: String, id: String, isRepetition: Bool = false) throws -> String? {
+        try send([12, isRepetition ? 2 : 0] + [UInt8](repeating: 0, count: 24) + id.utf8, [13] + sql.utf8)
+        return try error()
+    }
+
     func outcome(of id: String) throws -> String {
         try send([16] + id.utf8)
         return String(decoding: try reply()[0], as: UTF8.self)
@@ -85,7 +96,9 @@ extension LongTier {
             }
         }
 
-        private func id(_ number: Int) -> String { "ddbnode:\(String(UInt64(Date.now.timeIntervalSince1970) * 1000 | 1 << 48, radix: 16))-\(number)" }
+        private func id(_ number: Int, ageSeconds: Double = 0) -> String {
+            "ddbnode:\(String(UInt64(Date.now.timeIntervalSince1970 - ageSeconds) * 1000 | 1 << 48, radix: 16))-\(number)"
+        }
 
         @Test func `a COMMIT that arrives after its slave was told of a rollback is refused`() throws {
             try run { cluster in
@@ -99,6 +112,31 @@ extension LongTier {
                 #expect(try asking.outcome(of: second).contains("none"))
                 #expect(try session.commit(id: second)?.contains("ID-GONE") == true)
                 #expect(try cluster.master.root("SELECT GROUP_CONCAT(id) FROM d.t") == "1")
+            }
+        }
+
+        @Test func `so is an autocommit write, unless a slave of the former release repeats it`() throws {
+            try run { cluster in
+                let (session, former, asking) = (try FrameClient(cluster.master), try FrameClient(cluster.master), try FrameClient(cluster.master))
+                try session.identify(level: 3)
+                try former.identify(level: 2)
+                let (earlier, asked) = (id(1), id(2))
+                #expect(try asking.outcome(of: asked).contains("none"))
+                for isRepetition in [false, true] {
+                    #expect(try session.write("INSERT INTO d.t VALUES (1, 1)", id: asked, isRepetition: isRepetition) != nil)
+                }
+                #expect(try former.write("INSERT INTO d.t VALUES (2, 2)", id: asked) != nil)
+                #expect(try former.write("INSERT INTO d.t VALUES (3, 3)", id: asked, isRepetition: true) == nil)
+                #expect(try session.write("INSERT INTO d.t VALUES (4, 4)", id: earlier) == nil)
+                #expect(try cluster.master.root("SELECT GROUP_CONCAT(id) FROM d.t") == "3,4")
+            }
+        }
+
+        @Test func `the master gives no outcome for an ID that it may have deleted`() throws {
+            try run { cluster in
+                let asking = try FrameClient(cluster.master)
+                #expect(try asking.outcome(of: id(1, ageSeconds: 240)).contains("none"))
+                #expect(try asking.outcome(of: id(1, ageSeconds: 360)).contains("not known"))
             }
         }
 

@@ -60,7 +60,9 @@ extension ClusterTier {
                 }
                 try Driver(cluster.master).run("UPDATE d.k SET v = 5 WHERE id = 20")
                 try cluster.replaceMaster()
-                for driver in drivers {
+                // The row in the MyISAM table stays, which 1213 would deny.
+                try drivers[2].refused(1927, "UPDATE k SET v = 1 WHERE id = 10")
+                for driver in drivers where driver !== drivers[2] {
                     try driver.refused(1213, "UPDATE k SET v = 1 WHERE id = 10")
                     #expect(throws: DriverError.self) { try driver.run("UPDATE k SET v = 1 WHERE id = 11") }
                     try driver.run("ROLLBACK")

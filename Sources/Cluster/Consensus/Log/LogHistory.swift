@@ -83,6 +83,12 @@ package struct LogHistory: Hashable, Sendable {
         return led
     }
 
+    /// The last writer that has written more than its epoch's marker, and all writers after it.
+    package var writersSinceLastWrite: Set<UInt32> {
+        let sequence: UInt64 = lastWrite(after: 0, since: .first) ?? 0
+        return Set(runs.filter { $0.lastSequence >= sequence }.map(\.serverID))
+    }
+
     /// Truncates the history after `position`, which must be an entry of the log.
     package mutating func truncate(to position: Position) {
         while let last = runs.last, last.lastSequence > position.sequence {

@@ -44,6 +44,16 @@ import MariaDBConnector
         }
     }
 
+    /// Calls `done` with nil if the end cannot be read.
+    package func readEnd(_ done: @escaping @LoopActor (BinlogCoordinates?) -> Void) {
+        control.query("SHOW MASTER STATUS") { result in
+            guard case .success(let found) = result, let file = found["File"], let offset = found["Position"].flatMap({ UInt64($0) }) else {
+                return done(nil)
+            }
+            done(BinlogCoordinates(file: Array(file.utf8), offset: offset))
+        }
+    }
+
     package func purge(before file: File, done: @escaping LocalDatabase.ResultHandler<Void>) {
         control.runInOrder(["PURGE BINARY LOGS TO '\(file.name)'"], done: done)
     }

@@ -3,10 +3,11 @@ package import EventLoop
 import MariaDBConnector
 package import NodeLogging
 
-/// Advances the sequences of column defaults past the values in their columns, before a database takes clients' writes.
+/// Advances sequences past the values that an earlier master may have given out, before a database takes clients' writes.
 ///
-/// MariaDB does not log the values that a default draws in a statement that involves a trigger, a stored function or a foreign key's parent.
-/// Any copy of the database would hand them out again. The repair is not logged, because each later master repeats it.
+/// Each sequence moves to its `SequenceMark`. Events and the database's socket leave no marks, and MariaDB does not log the values that a
+/// default draws in a statement that involves a trigger, a stored function or a foreign key's parent. Such a sequence therefore also moves
+/// past the values in its column. The repair is not logged, because each later master repeats it.
 @LoopActor package struct SequenceRepair {
     private typealias Rows = [[String?]]
 
@@ -19,11 +20,6 @@ package import NodeLogging
         """
     /// The condition for a default that is nothing but the sequence's value, as the server prints it.
     nonisolated static let repairableCondition: String = "c.COLUMN_DEFAULT REGEXP '^nextval[(]`([^`]|``)+`[.]`([^`]|``)+`[)]$'"
-
-    private static let sequenceExistsSQL: String = """
-        SELECT 1 FROM information_schema.TABLES WHERE TABLE_TYPE = 'SEQUENCE' \
-        AND TABLE_SCHEMA NOT IN ('mysql', 'information_schema', 'performance_schema', 'sys') LIMIT 1
-        """
 
     /// An explicit value at the end of an integer type is a sentinel. A sequence that followed it would make every insert fail.
     private static let magnitudeMaxSQL: String = """
@@ -42,14 +38,22 @@ package import NodeLogging
     /// Health reports a failure, which does not stop the node, because most columns have a key that refuses a repeated value.
     package func run(_ done: @escaping @LoopActor () -> Void) {
         database.sequenceProblem = nil
-        query(Self.sequenceExistsSQL) { found in
-            guard !found.isEmpty else { return done() }
-            let columns = """
-                SELECT TABLE_SCHEMA, TABLE_NAME, COLUMN_NAME, COLUMN_DEFAULT, NUMERIC_PRECISION, \(Self.magnitudeMaxSQL) \
-                FROM information_schema.COLUMNS c WHERE \(Self.repairableCondition) AND \(Self.columnCondition)
-                """
-            query(columns) { repair($0[...], done) }
+        query(SequenceMarks.listSQL) { found in
+            database.sequences = database.sequenceProblem == nil ? found.map(SequenceName.init) : nil
+            guard database.sequences != [] else { return done() }
+            query(SequenceMarks.selectSQL, mayBeMissing: true) { advance(Array(SequenceMarks.marks($0))[...], done) }
         }
+    }
+
+    private func advance(_ marks: ArraySlice<(key: SequenceName, value: SequenceMark)>, _ done: @escaping @LoopActor () -> Void) {
+        if let (sequence, mark) = marks.first {
+            return query(SequenceMarks.advanceSQL(sequence, to: mark), mayBeMissing: true) { _ in advance(marks.dropFirst(), done) }
+        }
+        let columns = """
+            SELECT TABLE_SCHEMA, TABLE_NAME, COLUMN_NAME, COLUMN_DEFAULT, NUMERIC_PRECISION, \(Self.magnitudeMaxSQL) \
+            FROM information_schema.COLUMNS c WHERE \(Self.repairableCondition) AND \(Self.columnCondition)
+            """
+        query(columns) { repair($0[...], done) }
     }
 
     private func repair(_ columns: Rows.SubSequence, _ done: @escaping @LoopActor () -> Void) {
@@ -77,12 +81,12 @@ package import NodeLogging
         }
     }
 
-    private func query(_ sql: String, _ done: @escaping @LoopActor (Rows) -> Void) {
+    private func query(_ sql: String, mayBeMissing: Bool = false, _ done: @escaping @LoopActor (Rows) -> Void) {
         database.control.query("SET STATEMENT sql_log_bin=0, sql_mode='', max_statement_time=10, lock_wait_timeout=2 FOR " + sql) { result in
-            if case .failure(let error) = result {
-                log.error("a sequence could not be compared with its columns, and may repeat values", ["statement": sql, "error": "\(error)"])
+            if case .failure(let error) = result, !mayBeMissing || !error.isMissingSequence {
+                log.error("a sequence could not be advanced, and may repeat values", ["statement": sql, "error": "\(error)"])
                 database.sequenceProblem =
-                    "A sequence may repeat values, because this master could not compare it with its columns (\(error)): the log has the "
+                    "A sequence may repeat values, because this master could not advance it (\(error)): the log has the "
                     + "statement. Advance the sequence with SETVAL(); the next change of master or restart checks again."
             }
             done((try? result.get())?.rows ?? [])

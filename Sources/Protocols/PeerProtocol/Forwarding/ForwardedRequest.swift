@@ -22,6 +22,8 @@ package enum ForwardedRequest: Equatable, Sendable {
     /// The ID for the open transaction, whose COMMIT follows the reply.
     case commitID(TransactionID)
     case outcome(TransactionID)
+    /// Asks whether one of these identifiers leads to a non-transactional table.
+    case checkNames(Set<String>)
     case closeCursor(UInt32)
     /// The options of the next statement. This has no reply.
     case runOptions(RunOptions)
@@ -32,7 +34,7 @@ package enum ForwardedRequest: Equatable, Sendable {
 
     enum Kind: UInt8 {
         case preparation = 1, execution, fetch, closeCursor, fieldList, loginOptions, login, filePart, interruption, commitID, identity, runOptions
-        case query, transactionID, consistency, outcome, relayedLogin, authResponse, database
+        case query, transactionID, consistency, outcome, relayedLogin, authResponse, database, checkNames
     }
 
     /// Whether a frame that begins with this byte is a statement, which may be answered with an error instead of being read.
@@ -64,6 +66,7 @@ package enum ForwardedRequest: Equatable, Sendable {
         case .filePart: .filePart([UInt8](reader.unreadBytes))
         case .interruption: .interruption
         case .database: .database([UInt8](reader.unreadBytes))
+        case .checkNames: .checkNames(Set(reader.unreadBytes.split(separator: 0).map { String(decoding: $0, as: UTF8.self) }))
         case .commitID: TransactionID(reader.remainingText).map { .commitID($0) }
         case .transactionID: TransactionID(reader.remainingText).map { .transactionID($0) }
         case .outcome: TransactionID(reader.remainingText).map { .outcome($0) }
@@ -130,6 +133,7 @@ package enum ForwardedRequest: Equatable, Sendable {
         case .transactionID(let id): begin(.transactionID, text: id.description)
         case .commitID(let id): begin(.commitID, text: id.description)
         case .outcome(let id): begin(.outcome, text: id.description)
+        case .checkNames(let names): begin(.checkNames, text: names.sorted().joined(separator: "\0"))
         case .closeCursor(let statement):
             begin(.closeCursor)
             frame.append(littleEndian: statement)
@@ -178,16 +182,17 @@ extension PayloadReader {
 
 extension RunOptions {
     private enum Flag {
-        static let isPinned: UInt8 = 1, isRepetition: UInt8 = 2, followsSlaveRead: UInt8 = 4, hasCommitID: UInt8 = 64
+        static let isPinned: UInt8 = 1, isRepetition: UInt8 = 2, followsSlaveRead: UInt8 = 4, hasCommitID: UInt8 = 64, hasTerm: UInt8 = 128
         static let missingCountsShift: UInt8 = 3
     }
 
     /// Returns nil if the ID is not one that a node has made.
     fileprivate init?(_ reader: inout PayloadReader) throws(TruncatedPayloadError) {
         let flags: UInt8 = try reader.integer(UInt8.self)
-        let values: PinnedValues = PinnedValues(
+        var values: PinnedValues = PinnedValues(
             unixTimeMicroseconds: try reader.integer(UInt64.self), randomSeed: try reader.integer(UInt64.self),
             insertID: try reader.integer(UInt64.self))
+        if flags & Flag.hasTerm != 0 { values.term = MasterTerm(rawValue: try reader.integer(UInt64.self)) }
         let id: TransactionID? = TransactionID(reader.remainingText)
         guard id?.isAutomatic ?? reader.unreadBytes.isEmpty else { return nil }
         self.init(pinnedValues: flags & Flag.isPinned != 0 ? values : nil, isRepetition: flags & Flag.isRepetition != 0)
@@ -202,11 +207,13 @@ extension RunOptions {
         if isRepetition { flags |= Flag.isRepetition }
         if followsSlaveRead { flags |= Flag.followsSlaveRead }
         if commitID != nil { flags |= Flag.hasCommitID }
+        if pinnedValues?.term != nil { flags |= Flag.hasTerm }
         frame.append(flags)
         let values: PinnedValues = pinnedValues ?? PinnedValues()
         frame.append(littleEndian: values.unixTimeMicroseconds)
         frame.append(littleEndian: values.randomSeed)
         frame.append(littleEndian: values.insertID)
+        if let term = values.term { frame.append(littleEndian: term.rawValue) }
         if let id = commitID ?? outcomeID { frame += id.description.utf8 }
     }
 }

@@ -6,10 +6,11 @@ package enum ForwardingLevel: UInt8, Comparable, Sendable {
     /// From release 0.3.0 on, a master checks whether an insert ID may be pinned and accepts an ID with its COMMIT, and a slave accepts user
     /// variables before a switchover.
     case checkedReplay
-    /// From release 0.4.0 on, both sides exchange a database's name in UTF-8 if it is not ASCII.
-    case databaseNames
+    /// From release 0.4.0 on, a master fences every ID whose outcome was asked for, checks that a pinned insert ID is still unused, and says
+    /// whether names lead to a non-transactional table. Both sides exchange a database's name in UTF-8 if it is not ASCII.
+    case fencedRecovery
 
-    package static let current: ForwardingLevel = .databaseNames
+    package static let current: ForwardingLevel = .fencedRecovery
 
     package static func < (one: ForwardingLevel, other: ForwardingLevel) -> Bool { one.rawValue < other.rawValue }
 }

@@ -96,6 +96,8 @@ package struct ForwardingMachine {
     private var reportedDetails: MasterSessionReport.Details?
     private var hasLostNamedLocks = false
     package private(set) var masterLevel: ForwardingLevel = .statements
+    /// The term in which the master has accepted the connection.
+    private(set) var masterTerm: MasterTerm?
     /// A master that has refused an ID with its COMMIT will probably do so again, so the connection then does without.
     private var sendsIDWithCommit: Bool = false
     /// Whether the master has sent user variables that the session's local connection lacks.
@@ -167,6 +169,7 @@ package struct ForwardingMachine {
         guard let step = exchange.steps.first else {
             return finishExchange(exchange.loginFields.map { .succeeded(fields: $0) } ?? .rejected(.interrupted))
         }
+        if case .checkNames = step, masterLevel < .fencedRecovery { return finishExchange(.succeeded()) }
         exchange.replyEnd = nil
         exchange.hasRelayedReply = false
         let actions: [Action] = step.isReplyRelayed && exchange.isInterrupted ? [.send(step), .sendInterrupt] : [.send(step)]
@@ -177,7 +180,10 @@ package struct ForwardingMachine {
             let isAnnounced = options.pinnedValues != nil && acceptsOptions
             return isAnnounced ? [.sendOptions(RunOptions(pinnedValues: PinnedValues()))] + actions : actions
         }
-        if masterLevel < .checkedReplay { options.pinnedValues?.insertID = 0 }
+        if masterLevel < .fencedRecovery {
+            options.pinnedValues?.insertID = 0
+            options.pinnedValues?.term = nil
+        }
         if acceptsOptions { return [.sendOptions(options)] + actions }
         exchange.options = RunOptions()
         return options.isRepetition || options.pinnedValues != nil ? finishExchange(.rejected(.masterConnectionLost)) : actions
@@ -201,10 +207,11 @@ package struct ForwardingMachine {
     }
 
     /// Returns nil if no greeting was sent, which is a protocol violation.
-    package mutating func greetingAccepted(level: ForwardingLevel = .statements) -> [Action]? {
+    package mutating func greetingAccepted(level: ForwardingLevel = .statements, term: MasterTerm? = nil) -> [Action]? {
         guard case .greeting? = exchange.steps.first else { return nil }
         replayProgress.recordSuccess(.greeting)
         masterLevel = level
+        masterTerm = term
         sendsIDWithCommit = level >= .checkedReplay
         exchange.steps.removeFirst()
         // A login resets the session on the master, so the identity follows it.
@@ -281,6 +288,7 @@ package struct ForwardingMachine {
         if let error = exchange.error { return precedingStepRejected(step, error) }
         if case .login = step, case .fields(let fields) = end, exchange.loginFields != nil { exchange.loginFields = fields }
         if case .outcome = step { return finishExchange(Self.outcome(end)) }
+        if case .checkNames = step { return finishExchange(Self.outcome(end)) }
         if case .beginSnapshot(let position) = step, case .result(let result) = end, result.position != position {
             // Another transaction has committed since the client began its snapshot.
             return abandonConnection(reason: "the snapshot cannot move")
@@ -325,7 +333,7 @@ package struct ForwardingMachine {
             }
             let denied = ReplyError(.auth, "the master does not let this account in (\(error.messageText)); this was not run")
             return [.disconnect] + finishExchange(.rejected(error.code == .node(.auth) && exchange.loginFields == nil ? denied : error))
-        case .outcome, .commitID, .beginSnapshot: return finishExchange(.rejected(error))
+        case .outcome, .checkNames, .commitID, .beginSnapshot: return finishExchange(.rejected(error))
         case .database: return finishExchange(.rejected(error.addingContext("the master's answer to this session's USE; this was not run")))
         case .setting(let sql, let version):
             let text = String(decoding: sql.prefix(80).filter { $0 >= 0x20 }, as: UTF8.self)
@@ -442,6 +450,13 @@ package struct ForwardingMachine {
     mutating func commitResolved(lostOtherState: Bool) {
         unrecordedLostPins = lostOtherState ? .unknownState : []
         session.isLossUnreported = lostOtherState
+    }
+
+    /// Gives up the connection that has asked for the outcome, because it has a copy of the session from before that commit. The caller closes it.
+    mutating func commitRecovered(at position: Position, lostOtherState: Bool) {
+        resetConnectionState()
+        session.lastWritePosition = max(session.lastWritePosition, position)
+        commitResolved(lostOtherState: lostOtherState)
     }
 
     mutating func willUseLocks(_ call: PlainLockCall?) -> Bool { session.willUseLocks(call) }

@@ -24,13 +24,19 @@ package enum ForwardingStep {
     case closeCursor(UInt32)
     /// The `.outcome` command. `isForClient` is false if the node asks for its own use, and the client then does not see the reply.
     case outcome(TransactionID, isForClient: Bool)
+    /// Asks whether one of these identifiers leads to a non-transactional table.
+    case checkNames(Set<String>)
+
+    /// The reply to `checkNames` if none does. Any other success means that one may.
+    package static let noLastingWritesReply: [ReplyField] = [.bareKey("none")]
 
     /// Whether the master's reply to this step is passed on to the client.
     var isReplyRelayed: Bool {
         switch self {
         case .statement, .closeCursor: true
         case .outcome(_, let isForClient): isForClient
-        case .greeting, .login, .identity, .options, .database, .setting, .autocommitOff, .consistency, .transactionID, .commitID, .beginSnapshot:
+        case .greeting, .login, .identity, .options, .database, .setting, .autocommitOff, .consistency, .transactionID, .commitID, .beginSnapshot,
+            .checkNames:
             false
         }
     }
@@ -39,7 +45,8 @@ package enum ForwardingStep {
     var belongsToRequest: Bool {
         switch self {
         case .transactionID, .commitID, .beginSnapshot: true
-        case .greeting, .login, .identity, .options, .database, .setting, .autocommitOff, .consistency, .statement, .closeCursor, .outcome:
+        case .greeting, .login, .identity, .options, .database, .setting, .autocommitOff, .consistency, .statement, .closeCursor, .outcome,
+            .checkNames:
             isReplyRelayed
         }
     }
@@ -87,7 +94,7 @@ struct ReplayProgress {
         case .database(let name): database = name
         case .setting(_, let version): settingsVersion = version
         case .consistency(let level): isLinearizable = level == .linearizable
-        case .login, .identity, .transactionID, .commitID, .beginSnapshot, .statement, .closeCursor, .outcome: break
+        case .login, .identity, .transactionID, .commitID, .beginSnapshot, .statement, .closeCursor, .outcome, .checkNames: break
         }
     }
 }

@@ -9,6 +9,8 @@ package import StatementGate
 ///
 ///     idle ─► running ─► awaitingChange ─► replaying ─► running or idle
 ///       └────────── lost while idle ─────────►┘
+///
+/// An error that promises a complete rollback reaches the client only after `LastingWrites` has confirmed that promise.
 package struct ReplayMachine {
     package struct Request: Equatable {
         package let sql: [UInt8]
@@ -34,6 +36,8 @@ package struct ReplayMachine {
         /// The transaction is lost. The session's next statement must get this error.
         case abandon(ReplyError)
         case recordResult(isCompleted: Bool)
+        /// After this time, ask the master whether one of the identifiers leads to a non-transactional table. Then call `namesChecked`.
+        case checkNames(Set<String>, afterMs: Int)
         case send(ReplyError)
         /// The session can take its next request.
         case finish(hasAnswered: Bool)
@@ -44,6 +48,7 @@ package struct ReplayMachine {
         /// Only a change of master justifies a replay. Any other lost connection may have been ended on purpose.
         case awaitingChange(ReplyError, deadlineMs: Int)
         case replaying(index: Int)
+        case confirmingRollback(ReplyError, names: Set<String>)
     }
 
     private static let changeWaitMs: Int = 1000
@@ -60,6 +65,10 @@ package struct ReplayMachine {
     private var hasLastStatementFailed = false
     /// The number of replays since the last reply to the client.
     private var attemptCount = 0
+    private var lexicalMode: LexicalMode = .standard
+    private var lastingWrites: LastingWrites = LastingWrites()
+    /// The time at which the current request first lost its connection.
+    private var lostAtMs: Int?
 
     package init() {}
 
@@ -84,6 +93,7 @@ package struct ReplayMachine {
         hasExecuted = false
         hasClientID = hasID
         attemptCount = 0
+        lostAtMs = nil
         if hasID { record = nil }
     }
 
@@ -91,6 +101,7 @@ package struct ReplayMachine {
     package mutating func classified(_ statement: Statement, _ state: borrowing SessionState, mode: LexicalMode, _ node: NodeConditions) {
         guard case .running = phase else { return }
         self.statement = statement
+        lexicalMode = mode
         let kind: Classification = statement.classification
         // After SET TRANSACTION alone, any other statement is a transaction of its own, which commits.
         if record?.hasBegun == false, !kind.beginsTransaction, !kind.setsOnlyNextTransaction { record = nil }
@@ -114,20 +125,25 @@ package struct ReplayMachine {
         _ reply: ReplySummary, _ values: PinnedValues, _ state: borrowing SessionState, _ node: NodeConditions, nowMs: Int
     ) -> [Action]? {
         switch phase {
-        case .idle, .awaitingChange: return nil
+        case .idle, .awaitingChange, .confirmingRollback: return nil
         case .replaying(let index):
             if reply.heldError != nil { return awaitChange(.replayFailed, node, nowMs: nowMs) }
             guard reply.checksum == record?.entries[index].checksum, !reply.isIncomplete, !state.transactionWrites.contains(.nonTransactional)
             else { return fail() }
+            record?.entryReplayed(index, in: state.term(node))
             return replay(from: index + 1)
         case .running:
             guard let error = reply.heldError else {
                 if hasExecuted, request?.form.isPreparation == false { hasLastStatementFailed = reply.error != nil }
-                extendRecord(reply, values, state)
+                if hasExecuted, let statement { lastingWrites.statementEnded(statement, state, mode: lexicalMode) }
+                extendRecord(reply, values, state, node)
                 phase = .idle
                 request = nil
                 return nil
             }
+            lostAtMs = lostAtMs ?? nowMs
+            if hasExecuted, state.stateLoss?.mayHaveRun != false, let statement { lastingWrites.add(statement, state, mode: lexicalMode) }
+            guard isRecording, !reply.hasReachedClient else { return giveUp(error) }
             let classification: Classification? = statement?.classification
             // A transaction that has not written has nothing to commit.
             let commitsNothing = classification?.transactionVerb == .commit(chain: false) && record?.mayHaveWritten == false
@@ -137,7 +153,7 @@ package struct ReplayMachine {
         }
     }
 
-    private mutating func extendRecord(_ reply: ReplySummary, _ values: PinnedValues, _ state: borrowing SessionState) {
+    private mutating func extendRecord(_ reply: ReplySummary, _ values: PinnedValues, _ state: borrowing SessionState, _ node: NodeConditions) {
         guard isRecording, let request else { return }
         guard state.hasReplayableTransaction else { return record = nil }
         record?.holdsNamedLocks = state.mayHoldNamedLocks
@@ -147,6 +163,7 @@ package struct ReplayMachine {
         if kind.rowChange == .insert, !kind.sessionFacts.contains(.setsLastInsertID) {
             // A result set has no insert ID.
             values.insertID = kind.hasReturningClause ? state.local.lastInsertID : reply.insertID
+            values.term = state.term(node)
         }
         // Pinning would overwrite the counts that the statement reads.
         if kind.transactionVerb != nil || kind.sessionFacts.contains(.readsDiagnostics) { values = PinnedValues() }
@@ -201,11 +218,32 @@ package struct ReplayMachine {
         return [request.map { .resume($0, isRepetition: isRepetition) } ?? .finish(hasAnswered: false)]
     }
 
+    // MARK: Reporting the loss
+
     /// Lets the error through. The session has recorded the loss already.
     private mutating func giveUp(_ error: ReplyError) -> [Action] {
+        record = nil
+        guard error.isRolledBack else { return send(error) }
+        switch lastingWrites.verdict {
+        case .none: return send(error)
+        case .possible: return send(.partlyRolledBack)
+        case .onlyThrough(let names):
+            phase = .confirmingRollback(error, names: names)
+            return [.checkNames(names, afterMs: 0)]
+        }
+    }
+
+    /// - Parameter mayLast: whether a name leads to a non-transactional table, or nil if no master has answered.
+    package mutating func namesChecked(mayLast: Bool?, _ node: NodeConditions, nowMs: Int) -> [Action] {
+        guard case .confirmingRollback(let error, let names) = phase else { return [] }
+        if mayLast == nil, nowMs - (lostAtMs ?? 0) < node.masterWaitMs, !node.isStopping { return [.checkNames(names, afterMs: Self.pollIntervalMs)] }
+        return send(mayLast == false ? error : .partlyRolledBack)
+    }
+
+    private mutating func send(_ error: ReplyError) -> [Action] {
         phase = .idle
         request = nil
-        record = nil
+        lastingWrites = LastingWrites()
         return [.send(error), .finish(hasAnswered: true)]
     }
 }

@@ -10,8 +10,10 @@ package struct PinnedValues: Equatable, Sendable {
     package var unixTimeMicroseconds: UInt64
     /// The seed of RAND(), or 0 if the node chose none.
     package var randomSeed: UInt64
-    /// The insert ID of the first run, or 0. The master pins it only for a `PlainInsert` whose table alone draws AUTO_INCREMENT values.
+    /// The insert ID of the first run, or 0. The master pins it only if it can show that no other row has had it.
     package var insertID: UInt64
+    /// The term in which the statement has last received that ID. A node of release 0.3.0 does not know it.
+    package var term: MasterTerm?
 
     package init(unixTimeMicroseconds: UInt64 = 0, randomSeed: UInt64 = 0, insertID: UInt64 = 0) {
         self.unixTimeMicroseconds = unixTimeMicroseconds

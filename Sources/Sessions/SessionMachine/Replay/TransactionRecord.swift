@@ -23,7 +23,7 @@ package struct TransactionRecord {
     package struct Entry: Equatable {
         package let sql: [UInt8]
         package let form: StatementForm
-        package let values: PinnedValues
+        package fileprivate(set) var values: PinnedValues
         let checksum: UInt64
         /// Whether the server has reported that the statement wrote to transactional tables only.
         package fileprivate(set) var isConfirmed: Bool = false
@@ -63,6 +63,8 @@ package struct TransactionRecord {
 
     /// Whether the next statement runs inside the transaction instead of under autocommit.
     var hasBegun: Bool { hasBeginStatement || checkpoint.isAutocommitOff }
+
+    mutating func entryReplayed(_ index: Int, in term: MasterTerm?) { if entries[index].values.insertID != 0 { entries[index].values.term = term } }
 
     private static func ignoresTime(_ request: ReplayMachine.Request, _ kind: Classification) -> Bool {
         // A recordable request with a transaction verb has no other statement.
@@ -133,7 +135,9 @@ extension Classification {
     /// Whether the statement is known to have left no state besides its transaction, and to have committed nothing without saying so.
     func leavesOnlyTransaction(succeeded: Bool) -> Bool {
         if endsTransaction || beginsTransaction { return statementCount == 1 && (succeeded || rollsBack) }
-        return isRecordable && !mayCommitTransaction && !sessionFacts.contains(.advisoryLock)
+        // Only the master's report shows the new LAST_INSERT_ID().
+        let mayInsert: Bool = classes.contains(.write) && (rowChange == nil || rowChange == .insert)
+        return isRecordable && !mayCommitTransaction && !mayInsert && sessionFacts.isDisjoint(with: [.advisoryLock, .setsLastInsertID])
     }
 
     /// Whether the statement means the same when it runs again later. A consistent snapshot does not, because it names a moment.

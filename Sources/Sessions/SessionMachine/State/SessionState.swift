@@ -286,6 +286,8 @@ package struct SessionState {
         let roleChanged = seenRoleChangeCount != node.roleChangeCount
         seenRoleChangeCount = node.roleChangeCount
         if roleChanged { local.masterChanged() }
+        // The request may have been delayed, and another master may have told its sender meanwhile that it did not commit.
+        if roleChanged, isForwarded, node.role == .master, !isPinned { return ([], .noLongerMaster) }
         let hasOnlySettings = (local.isPinnedOnlyBySettings || roleChanged && local.pins.isEmpty) && !connection.holdsServerLocks
         if !roleChanged {
             // The server may have closed an idle connection, for example after `wait_timeout`.
@@ -363,6 +365,12 @@ package struct SessionState {
 
     /// The server's report on the open transaction.
     var transactionWrites: TransactionWrites { lastRanOnMaster ? forwarding.session.transactionWrites : local.transactionWrites }
+
+    /// Whether state was lost with a connection, and the client has yet to begin afresh.
+    var hasLostState: Bool { stateLoss != nil || forwarding.session.isLossUnreported }
+
+    /// Returns the term in which the last statement ran.
+    func term(_ node: NodeConditions) -> MasterTerm? { lastRanOnMaster ? forwarding.masterTerm : node.term }
 
     /// Whether the node may choose the time and the random seed of the session's next statement.
     package var allowsPinnedValues: Bool { !forwarding.session.settings.setsTimestamp && !local.hasUnreplayableSettings }

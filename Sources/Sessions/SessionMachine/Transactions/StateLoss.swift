@@ -29,6 +29,8 @@ struct StateLoss {
     private var unreportedError: ReplyError?
     /// Whether a transaction was certainly rolled back and nothing irreplaceable was lost, so that the client may simply retry it.
     let isCleanRollback: Bool
+    /// Whether the statement that met the loss may have reached the database.
+    let mayHaveRun: Bool
 
     /// Returns nil if the failed statement leaves nothing that later statements could depend on.
     ///
@@ -36,7 +38,6 @@ struct StateLoss {
     ///   - lost: the state that was in the broken connection.
     ///   - refusal: the reason why the node did not run the statement, if it did not.
     ///   - isTransactionOpen: whether the session still has a transaction.
-    ///   - mayHaveRun: whether the statement may have reached the database.
     init?(_ lost: PinReasons, during kind: Classification, refusal: ReplyError.Code?, isTransactionOpen: Bool, mayHaveRun: Bool, turn: UInt64) {
         let neverBegan = refusal != nil && !isTransactionOpen && kind.opensTransaction
         let lost = kind.rollsBack ? lost.subtracting(.transaction) : lost
@@ -45,6 +46,7 @@ struct StateLoss {
         awaitsRollback = neverBegan || wasAutocommitOff || lost.contains(.transaction) && !kind.endsTransaction
         errorCode = if case .node(let code)? = refusal { code } else { .connectionLost }
         isCleanRollback = lost.mayHaveTransaction && lost.isSubset(of: Self.replaceablePins) && !(mayHaveRun && kind.mayCommitTransaction)
+        self.mayHaveRun = mayHaveRun
         self.reportedInTurn = turn
     }
 
@@ -55,6 +57,7 @@ struct StateLoss {
         errorCode = .connectionLost
         reportedInTurn = 0
         isCleanRollback = true
+        mayHaveRun = false
         unreportedError = error
     }
 

@@ -25,6 +25,8 @@ package enum ClientRequest: Equatable, Sendable {
     case runOptions(RunOptions)
     /// A slave names the session's current database in UTF-8. The next statement enters it.
     case database([UInt8])
+    /// A slave asks whether one of these identifiers leads to a non-transactional table.
+    case checkNames(Set<String>)
     /// Discards the session's state, except for its current database.
     case resetConnection
     case closeCursor(UInt32)
@@ -39,7 +41,7 @@ package enum ClientRequest: Equatable, Sendable {
         switch self {
         case .command(.auth), .logIn, .logInAgain: true
         case .statement, .command, .begin, .relayedLogin, .identity, .runOptions, .commitID, .closeCursor, .malformed, .fatal, .database,
-            .resetConnection:
+            .checkNames, .resetConnection:
             false
         }
     }
@@ -68,6 +70,7 @@ extension ClientRequest {
         case .identity(let identity)?: self = .identity(identity)
         case .runOptions(let options)?: self = .runOptions(options)
         case .database(let name)?: self = .database(name)
+        case .checkNames(let names)?: self = .checkNames(names)
         case .commitID(let id)?: self = .commitID(id)
         case .closeCursor(let statement)?: self = .closeCursor(statement)
         case .transactionID(let id)?: self = .command(.id(id))

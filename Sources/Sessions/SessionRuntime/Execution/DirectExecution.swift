@@ -211,7 +211,8 @@ final class DirectExecution: ResultSink {
     private func canConclude(_ run: Run, _ end: ResultEnd) -> Bool {
         let connection: MariaDBConnection = run.connection
         guard !end.hasMoreResults, end.warningCount == 0, !end.hasSessionChanged, connection.isOpen,
-            connection.session.changeCount == run.changeCountBefore, run.probe?.gtid == nil
+            connection.session.changeCount == run.changeCountBefore, run.probe?.gtid == nil,
+            connections.sequenceUse(by: run.statement, hasSucceeded: true) == nil
         else { return false }
         connections.recordInsertID(end.insertID, of: run.statement)
         if let probe = run.probe {

@@ -25,6 +25,10 @@ final class ReplyStream: ResultSink {
     var gtid: GTID?
     private(set) var changedSession = false
     private(set) var hasResultSet: Bool = false
+    private(set) var rowCount: UInt64 = 0
+    /// Whether earlier results stay incomplete for as long as possible, because they may have sequence values that are not replicated yet.
+    var holdsEarlierEnds: Bool = false
+    private var heldEnds: [ResultEnd] = []
     /// Whether an `InsertIDProbe` has read the session's LAST_INSERT_ID() after the statement.
     var hasProbedInsertID: Bool = false
     /// The reply's first value. It is tracked only for a statement that takes or releases a named lock.
@@ -72,23 +76,35 @@ final class ReplyStream: ResultSink {
         hasResultSet = true
         guard !discardsResults else { return }
         if let pendingResultEnd { send(pendingResultEnd, more: true) }
+        sendHeldEnds()
         hasSentToClient = true
         isInResultSet = true
         replies.columns(columns)
     }
 
     func row(_ row: borrowing ResultRow) {
+        rowCount &+= 1
         if tracksFirstValue { lockReply = LockReply(row: row.payload) }
         if !discardsResults { replies.row(row) }
     }
 
     func rows(_ rows: RowPackets) {
-        if tracksFirstValue { rows.forEach { row(ResultRow(payload: $0)) } } else if !discardsResults { replies.rows(rows) }
+        guard !tracksFirstValue else { return rows.forEach { row(ResultRow(payload: $0)) } }
+        rowCount &+= UInt64(rows.count)
+        if !discardsResults { replies.rows(rows) }
     }
 
-    func piece(_ piece: PayloadChunk) { if !discardsResults { replies.piece(piece) } }
-    func wantsFile(_ name: [UInt8]) { replies.wantsFile(name) }
-    func progress(_ report: [UInt8]) { if !discardsResults { replies.progress(report) } }
+    func piece(_ piece: PayloadChunk) {
+        if piece.isFirst { rowCount &+= 1 }
+        if !discardsResults { replies.piece(piece) }
+    }
+
+    func wantsFile(_ name: [UInt8]) {
+        sendHeldEnds()
+        replies.wantsFile(name)
+    }
+
+    func progress(_ report: [UInt8]) { if !discardsResults, heldEnds.isEmpty { replies.progress(report) } }
 
     func prepared(_ statement: PreparedStatement) {
         guard !discardsResults else { return }
@@ -102,7 +118,17 @@ final class ReplyStream: ResultSink {
         changedSession = changedSession || end.hasSessionChanged
         if isInResultSet { pendingResultEnd = end }
         guard end.hasMoreResults else { return onFinish(self, .success(end)) }
-        if !isInResultSet || !mergesCallStatus { send(end, more: true) }
+        guard !isInResultSet || !mergesCallStatus else { return }
+        guard holdsEarlierEnds else { return send(end, more: true) }
+        heldEnds.append(end)
+        isInResultSet = false
+        pendingResultEnd = nil
+    }
+
+    private func sendHeldEnds() {
+        guard !heldEnds.isEmpty else { return }
+        for end in heldEnds { send(end, more: true) }
+        heldEnds = []
     }
 
     func failed(_ error: DatabaseError) { onFinish(self, .failure(error)) }
@@ -110,10 +136,12 @@ final class ReplyStream: ResultSink {
     func sendFinalEnd(_ end: ResultEnd) {
         var end = end
         end.warningCount = max(end.warningCount, pendingResultEnd?.warningCount ?? 0)
+        sendHeldEnds()
         send(end, more: false)
     }
 
     func sendError(_ error: ReplyError) {
+        if case .database = error.code { sendHeldEnds() }
         discardsResults = true
         replies.failed(error)
     }

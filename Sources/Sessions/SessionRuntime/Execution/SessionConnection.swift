@@ -191,6 +191,18 @@ final class SessionConnection {
         }
     }
 
+    /// Returns nil unless the statement's reply must wait for the marks of sequences.
+    func sequenceUse(by statement: Statement, hasSucceeded: Bool = false) -> (SequenceUse, SequenceWatch.Keeper)? {
+        let shared: SharedClientState = environment.sharedState
+        guard shared.sequences.mayConcern(statement.classification) else { return nil }
+        let mode: LexicalMode = lexicalMode
+        return inPlace(&scope.localState) {
+            shared.sequences.use(
+                by: statement, hasSucceeded: hasSucceeded, $0, mode: mode, generation: shared.routineGeneration,
+                mayReadViews: shared.sessionViewFlag.mayExist)
+        }
+    }
+
     // MARK: Pinning
 
     private var mayHoldNamedLocks: Bool { !scope.localPins.isDisjoint(with: [.advisoryLocks, .assignedVariables]) }

@@ -228,6 +228,9 @@ struct StatementRunner {
                 replyEnded(statement, end, stream, lease)
             }
         }
+        stream.holdsEarlierEnds =
+            (statement.classification.mayRunProgram || statement.classification.statementCount > 1)
+            && connections.sequenceUse(by: statement.statement) != nil
         lease.replyStream = stream
         if lease.mayCommit, environment.commitsWaitForQuorum { connections.enforceCommitTimeout(of: statement, lease, elapsedMs: elapsedMs) }
         return stream
@@ -235,6 +238,23 @@ struct StatementRunner {
 
     private func replyEnded(_ statement: LocalStatement, _ end: ReplyStream.End, _ stream: ReplyStream, _ lease: ConnectionLease) {
         if lease.pendingDDL != nil { DDLRecorder(environment: environment).replyEnded(end, lease) }
+        guard lease.isActive, lease.connection.isOpen,
+            let (use, keeper) = connections.sequenceUse(by: statement.statement, hasSucceeded: (try? end.get()) != nil)
+        else {
+            return completeTransactionID(statement, end, stream, lease)
+        }
+        environment.callDelegate { _, reply in
+            keeper(use, reply)
+        } done: { (problem: String?) in
+            guard let problem else { return completeTransactionID(statement, end, stream, lease) }
+            // The client must not use the statement's values, so its transaction ends like one whose connection has broken.
+            lease.connection.close()
+            let message: String = "the node has ended it, because the state of a sequence could not be replicated: \(problem)"
+            completeTransactionID(statement, .failure(DatabaseError(number: 1927, state: "70100", message: Array(message.utf8))), stream, lease)
+        }
+    }
+
+    private func completeTransactionID(_ statement: LocalStatement, _ end: ReplyStream.End, _ stream: ReplyStream, _ lease: ConnectionLease) {
         if case .success = end { connections.recordInsertID(stream.insertID, of: statement.statement) }
         let ids: TransactionIDRecorder = TransactionIDRecorder(scope: scope, connections: connections, lease: lease)
         guard let plan = statement.transactionIDPlan else {
@@ -306,13 +326,12 @@ struct StatementRunner {
     }
 
     private func checkPinnedInsertID(_ statement: LocalStatement, _ end: ReplyStream.End, _ stream: ReplyStream, _ lease: ConnectionLease) {
-        guard statement.options.pinnedValues?.insertID ?? 0 != 0 else { return readState(statement, end, stream, lease) }
-        // DDL may have come between the first check and the statement. Now the transaction's metadata lock keeps the table as it is.
-        failoverChecks(lease).mayPinInsertID(statement.statement) { isSafe in
-            guard isSafe else {
-                return failAfterExecution(statement, ReplyError(.notRepeatable, "the table has changed during the replay"), stream, lease)
-            }
-            readState(statement, end, stream, lease)
+        guard let check = InsertIDCheck(statement, environment, lease, mode: connections.lexicalMode) else {
+            return readState(statement, end, stream, lease)
+        }
+        // An INSERT with RETURNING reports no count.
+        check.confirm(rowCount: (try? end.get()).map { max($0.affectedRows, stream.rowCount) } ?? 0) { error in
+            if let error { failAfterExecution(statement, error, stream, lease) } else { readState(statement, end, stream, lease) }
         }
     }
 
@@ -421,7 +440,7 @@ struct StatementRunner {
         if result.warningCount > 0 { connection.residue.hasDiagnostics = true }
         // The slave knows the name only in its client's character set.
         if let name = statement.classification.database, name.contains(where: { $0 > 0x7F }), let slave = scope.forwardedIdentity,
-            slave.level >= .databaseNames
+            slave.level >= .fencedRecovery
         {
             scope.state.requestHadHiddenEffects()
         }

@@ -53,7 +53,7 @@ struct TransactionIDRecorder {
         guard plan.step == .begin else { return storeInOpenTransaction(plan.id, statement, next) }
         var beginError: DatabaseError?
         let insert = {
-            insertIDRow(plan.id) { failure in
+            insertIDRow(plan.id, obeysFence: obeysFence(statement, plan.id)) { failure in
                 if let failure = beginError.map(Failure.database) ?? failure {
                     refuseAutocommitStatement(statement, failure, plan.id)
                 } else if let error = lease.cancellation(of: statement) {
@@ -74,6 +74,12 @@ struct TransactionIDRecorder {
         }
         // A node's own ID is sent without waiting. If it alone were committed, the client would get an error instead of a wrong result.
         if plan.id.isAutomatic { insert() }
+    }
+
+    /// A slave of release 0.3.0 repeats a write under the ID whose outcome it has asked for.
+    private func obeysFence(_ statement: LocalStatement, _ id: TransactionID) -> Bool {
+        guard id.isAutomatic, let slave = scope.forwardedIdentity else { return false }
+        return !statement.options.isRepetition || slave.level >= .fencedRecovery
     }
 
     /// Refuses the rest of the transaction if an earlier error has rolled it back, together with its ID.
@@ -104,8 +110,8 @@ struct TransactionIDRecorder {
         }
     }
 
-    private func insertIDRow(_ id: TransactionID, done: @escaping (Failure?) -> Void) {
-        guard let time = outcomes.uptimeClock, outcomes.assignID(id, on: connection) else { return done(.stillOpen) }
+    private func insertIDRow(_ id: TransactionID, obeysFence: Bool = false, done: @escaping (Failure?) -> Void) {
+        guard let time = outcomes.uptimeClock, outcomes.assignID(id, on: connection, obeysFence: obeysFence) else { return done(.stillOpen) }
         lease.query(OutcomeTable.insertSQL(id, nowMs: time.uptimeMs(nowMs: EventLoop.nowMs()))) { result in
             guard case .failure(let error) = result else { return done(nil) }
             outcomes.transactionEnded(on: connection)

@@ -143,7 +143,7 @@ final class ForwardingExecutor: StatementExecutor, ForwardedConnectionOwner {
             if let account = scope.identity.account { connection.send(.login(ForwardedLogin(account, by: secret).encodedBytes)) }
         case .options(let options, let isDriver): connection.send(.loginOptions(options, isDriver: isDriver))
         // The master would read the name in a USE in the session's character set.
-        case .database(let name) where name.contains { $0 > 0x7F } && scope.state.forwarding.masterLevel >= .databaseNames:
+        case .database(let name) where name.contains { $0 > 0x7F } && scope.state.forwarding.masterLevel >= .fencedRecovery:
             connection.send(.database(name))
         case .database(let name): run(SQLText.useStatement(name))
         case .identity:
@@ -159,6 +159,7 @@ final class ForwardingExecutor: StatementExecutor, ForwardedConnectionOwner {
         case .commitID(let id): connection.send(.commitID(id))
         case .closeCursor(let statement): connection.send(.closeCursor(statement))
         case .outcome(let id, _): connection.send(.outcome(id))
+        case .checkNames(let names): connection.send(.checkNames(names))
         }
     }
 
@@ -172,7 +173,8 @@ final class ForwardingExecutor: StatementExecutor, ForwardedConnectionOwner {
         if let problem = ForwardingGreeting.rejectionReason(in: line, from: dialedMasterAddress?.description ?? "-", environment.node.configuration) {
             return reportConnectionLoss(problem)
         }
-        let actions = scope.state.forwarding.greetingAccepted(level: ForwardingGreeting.level(line, connection.version))
+        let actions = scope.state.forwarding.greetingAccepted(
+            level: ForwardingGreeting.level(line, connection.version), term: ForwardingGreeting.term(line))
         if let actions { perform(actions) } else { protocolViolated() }
     }
 

@@ -35,7 +35,8 @@ enum ForwardingGreeting {
     /// The reply has a prefix of the master's data directory UUID, by which the slave checks that it has reached its own cluster.
     static func acceptanceReply(_ version: ForwardingVersion, _ node: NodeFacts) -> [ReplyField] {
         let level: ForwardingLevel = version == .frames ? .current : .runOptions
-        return [.text("folder", String(node.uuid.prefix(8))), .number("identity", UInt64(level.rawValue))]
+        let term: [ReplyField] = version == .frames ? node.term.map { [.number("term", $0.rawValue)] } ?? [] : []
+        return [.text("folder", String(node.uuid.prefix(8))), .number("identity", UInt64(level.rawValue))] + term
     }
 
     /// Whether the master does not know the offered version. It then still reads another greeting.
@@ -43,10 +44,15 @@ enum ForwardingGreeting {
 
     /// Returns the level that both this node and the master understand.
     static func level(_ line: [UInt8], _ version: ForwardingVersion) -> ForwardingLevel {
-        guard let offer = line.firstRange(of: " identity=".utf8) else { return .statements }
+        guard let offer = field("identity", in: line) else { return .statements }
         guard version == .frames else { return .runOptions }
-        let digits: ArraySlice<UInt8> = line[offer.upperBound...].prefix { $0 > UInt8(ascii: " ") }
-        return UInt8(String(decoding: digits, as: UTF8.self)).flatMap(ForwardingLevel.init) ?? .current
+        return UInt8(offer).flatMap(ForwardingLevel.init) ?? .current
+    }
+
+    static func term(_ line: [UInt8]) -> MasterTerm? { field("term", in: line).flatMap { UInt64($0) }.map(MasterTerm.init) }
+
+    private static func field(_ name: String, in line: [UInt8]) -> String? {
+        line.firstRange(of: " \(name)=".utf8).map { String(decoding: line[$0.upperBound...].prefix { $0 > UInt8(ascii: " ") }, as: UTF8.self) }
     }
 
     /// Returns the reason why the slave cannot use a connection that got this reply, if any.
@@ -55,9 +61,7 @@ enum ForwardingGreeting {
         (line + [UInt8(ascii: "\n")]).withUnsafeBytes { reader.append($0) }
         if case .error(let failure)? = try? reader.next(), let error = ReplyError(failure) { return "the master answered \(error.codeAndMessage)" }
         guard line.starts(with: "OK".utf8) else { return "the peer at \(address) is not a node" }
-        let key = "folder=".utf8
-        guard configuration.isKnown, let field = line.split(separator: UInt8(ascii: " ")).first(where: { $0.starts(with: key) }) else { return nil }
-        let prefix = String(decoding: field.dropFirst(key.count).prefix { $0 > UInt8(ascii: " ") }, as: UTF8.self)
+        guard configuration.isKnown, let prefix = field("folder", in: line) else { return nil }
         return configuration.members.contains { $0.uuid.prefix(8) == prefix } ? nil : "the node at \(address) is the master of another cluster"
     }
 }

@@ -11,6 +11,8 @@ package import NodeCore
 @LoopActor package final class ClientAccess {
     package let loops: ClientLoops
     package let outcomeMaintenance: OutcomeMaintenance
+    /// Nil unless this node serves as master with a private database. No other database is ever replaced.
+    package private(set) var sequenceKeeper: SequenceKeeper?
 
     private let context: NodeContext
     private let currentFacts: @LoopActor () -> NodeFacts
@@ -77,6 +79,9 @@ package import NodeCore
         var setup = [defaults.connectionSetupSQL(statementMs: settings.limits.statementTimeoutMs, waitTimeoutS: DatabaseServer.waitTimeoutS)]
         // The gate already refuses writes on a slave. This blocks any that it misses, whatever the account's privileges are.
         if currentFacts().statementRole == .slave { setup.append("SET SESSION TRANSACTION READ ONLY") }
+        if currentFacts().statementRole == .master, sequenceKeeper == nil, context.database.isPrivate {
+            sequenceKeeper = context.adminTarget.map { SequenceKeeper(context, loops.sharedState, $0) }
+        }
         let target = context.database.server?.clientTarget(
             setup: setup, multiStatements: settings.session.allowsMultiStatements || settings.mysql.allowsMultiStatements)
         let database = ClientDatabase(
@@ -89,6 +94,7 @@ package import NodeCore
 
     /// Stops running clients' statements until `openDatabase` is called.
     package func closeDatabase() {
+        sequenceKeeper.take()?.stop()
         loops.loginQueue.setDatabaseTarget(nil)
         loops.broadcast { $0.environment.closeDatabase() }
     }

@@ -141,6 +141,7 @@ package final class SessionEnvironment {
         defer { switchoverBeganAtMs = conditions.delaysNewWrites ? switchoverBeganAtMs ?? EventLoop.nowMs() : nil }
         conditions.role = facts.statementRole
         conditions.roleChangeCount = facts.roleChangeCount
+        conditions.term = facts.term
         conditions.isGateway = facts.gateway != nil
         conditions.knowsMaster = facts.masterAddress != nil
         conditions.isStopping = facts.isStopping

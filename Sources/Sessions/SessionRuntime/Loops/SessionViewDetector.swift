@@ -11,7 +11,7 @@ import MariaDBConnector
     /// views are excluded, because their functions read no session state.
     private static let sessionViewExistsSQL = """
         SELECT EXISTS(SELECT 1 FROM information_schema.views \
-        WHERE definer <> 'mariadb.sys@localhost' AND view_definition REGEXP '(last_insert_id|row_count|found_rows|connection_id|lastval)[(]|`[(]') AS found
+        WHERE definer <> 'mariadb.sys@localhost' AND view_definition REGEXP '(last_insert_id|row_count|found_rows|connection_id|lastval|nextval)[(]|`[(]') AS found
         """
 
     private let controlConnection: ControlConnection

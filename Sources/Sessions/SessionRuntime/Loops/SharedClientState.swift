@@ -18,6 +18,7 @@ package final class SharedClientState: Sendable {
     package let replicas = StockReplicas()
     let sessions = SessionDirectory()
     let insertDelay = InsertDelay()
+    let sequences: SequenceWatch = SequenceWatch()
     let writeGate: WriteGate
     let pendingDDL: PendingDDL?
     let mayHaveTemporaryIndex: SharedFlag, hasRecentReaders: SharedFlag

@@ -28,6 +28,9 @@ final class MeasuredReplies: ReplySink {
     /// Whether the session's transaction is recorded or replayed.
     private(set) var isSummarizing: Bool = false
     private var summary: ReplySummary = ReplySummary()
+    /// Whether an error that promises a rollback is held back even without a summary. Only a driver gets such an error.
+    var holdsRollbacks: Bool = false
+    private var heldError: ReplyError?
     /// The master never replays a forwarded session, so it needs no checksum of its rows.
     var checksRows: Bool = true
     /// Whether the current summary covers only whether a text row's value is NULL, because any other value is a reading of the clock.
@@ -102,10 +105,12 @@ final class MeasuredReplies: ReplySink {
         isSummarizing = true
     }
 
-    /// Ends the summary. It is empty if none was begun.
+    /// Ends the summary. It has nothing but a held error if none was begun.
     func takeSummary() -> ReplySummary {
-        defer { (isSummarizing, checksOnlyForNull) = (false, false) }
-        return isSummarizing ? summary : ReplySummary()
+        defer { (isSummarizing, checksOnlyForNull, holdsRollbacks) = (false, false, false) }
+        var taken: ReplySummary = isSummarizing ? summary : ReplySummary()
+        taken.heldError = heldError.take()
+        return taken
     }
 
     /// Adds a part of the reply to `summary`. Returns whether the part goes to the client.
@@ -176,8 +181,8 @@ final class MeasuredReplies: ReplySink {
     }
 
     func failed(_ error: ReplyError) {
-        if error.code == .node(.connectionLost), isSummarizing, !summary.hasReachedClient {
-            summary.heldError = error
+        if error.code == .node(.connectionLost), isSummarizing && !summary.hasReachedClient || holdsRollbacks && error.isRolledBack {
+            heldError = error
             return
         }
         summary.error = error

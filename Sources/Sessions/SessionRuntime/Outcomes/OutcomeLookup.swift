@@ -2,6 +2,7 @@ import ClusterModel
 import LocalDatabase
 import MariaDBConnector
 import NodeCore
+import NodeLogging
 import SessionMachine
 
 /// Finds the outcome of a transaction by its ID.
@@ -32,7 +33,7 @@ struct OutcomeLookup {
 
     /// Finds the definitive outcome. This node must be the master, because only the master knows that a transaction did not commit.
     func findOnMaster(_ id: TransactionID, _ done: @escaping Completion) {
-        outcomes.raiseFence(to: id)
+        outcomes.fence(id)
         if outcomes.isUndecided(id) { return done(.success(.open)) }
         guard let session = outcomes.lostConnectionID(of: id) else { return findInTable(id, done) }
         // The connection broke, and its server thread may still be committing.
@@ -43,14 +44,17 @@ struct OutcomeLookup {
         }
     }
 
-    /// A gateway cannot wait until it has applied a commit. If the GTID is unknown, a quorum must therefore have the whole binlog.
+    /// A gateway cannot wait until it has applied a commit. If the GTID is unknown, a quorum must therefore have the whole binlog, and the end
+    /// of that stands for the GTID of an automatic ID.
     func findForGateway(_ id: TransactionID, _ done: @escaping Completion) {
         findOnMaster(id) { result in
-            guard case .success(.committed(nil)) = result, environment.commitsWaitForQuorum else { return done(result) }
+            guard case .success(.committed(nil)) = result else { return done(result) }
             environment.administratorConnection.query("SELECT @@GLOBAL.gtid_binlog_pos") { found in
                 guard let end = (try? found.get())?.firstField.flatMap({ Position(list: $0) }) else { return done(.success(.open)) }
+                let committed: TransactionOutcome = .committed(id.isAutomatic ? end.gtid : nil)
+                guard environment.commitsWaitForQuorum else { return done(.success(environment.role == .master ? committed : .open)) }
                 _ = environment.appliedPosition.wait(for: end, milliseconds: Self.quorumWaitMs, on: environment.loop) {
-                    done($0 && environment.commitsWaitForQuorum ? result : .success(.open))
+                    done(.success($0 && environment.commitsWaitForQuorum ? committed : .open))
                 }
             }
         }
@@ -63,6 +67,9 @@ struct OutcomeLookup {
             // The master is not ready yet. Transactions that its database had at startup count as committed only once a quorum has them.
             case (.success(let found), let notReady?): done(found == nil ? .failure(notReady) : .success(.open))
             case (.success(let found?), nil): done(.success(found))
+            // The clock of the node that asks may have stopped while its machine was suspended.
+            case (.success(nil), nil) where id.mayHaveExpired(unixTimeMs: WallClock.unixTimeMs()):
+                done(.failure(ReplyError(.notReady, "the id is so old that it may have been deleted: its outcome is not known")))
             case (.success(nil), nil): confirmNotCommitted(done)
             }
         }

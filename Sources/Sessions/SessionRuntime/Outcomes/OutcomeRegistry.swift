@@ -16,8 +16,7 @@ package final class OutcomeRegistry: Sendable {
         var lostConnectionIDs: [TransactionID: UInt] = [:]
         var recentOutcomes = OutcomeCache(entriesMax: OutcomeRegistry.cachedOutcomesMax)
         var uptimeClock: ClusterUptimeClock?
-        /// The greatest automatic ID whose outcome a node has asked for.
-        var fence: String = ""
+        var fence: OutcomeFence = OutcomeFence()
     }
 
     private let appliedPosition: AppliedPosition
@@ -35,14 +34,14 @@ package final class OutcomeRegistry: Sendable {
 
     /// Assigns the ID to the transaction on `connection`. Returns false if another undecided transaction has it.
     ///
-    /// - Parameter obeysFence: whether the ID arrives with its COMMIT. Its slave may have given that request up and told the client of a
-    ///   rollback, so it is refused if its outcome may have been asked for.
+    /// - Parameter obeysFence: whether the ID arrives with the request that commits. Its slave may have given that request up and told the
+    ///   client of a rollback, so it is refused if its outcome may have been asked for.
     func assignID(_ id: TransactionID, on connection: MariaDBConnection, obeysFence: Bool = false) -> Bool {
         guard id.isAutomatic || !isAwaitingQuorum(id) else { return false }
         let new = IdentifiedTransaction(id)
         let own = connection.transaction
         let isFree = state.withLock { state in
-            if obeysFence, id.description <= state.fence { return false }
+            if obeysFence, state.fence.excludes(id) { return false }
             if let holder = state.openTransactions[id], holder.isOpen, holder !== own { return false }
             state.openTransactions[id] = new
             return true
@@ -52,7 +51,7 @@ package final class OutcomeRegistry: Sendable {
     }
 
     /// Call before a lookup of the ID. See `assignID`.
-    func raiseFence(to id: TransactionID) { if id.isAutomatic { state.withLock { $0.fence = max($0.fence, id.description) } } }
+    func fence(_ id: TransactionID) { if id.isAutomatic { state.withLock { $0.fence.add(id) } } }
 
     /// Ends the connection's transaction if the statement ended it. If the server rolled it back after an error, that shows only with the next
     /// statement, and the transaction counts as open until then.

@@ -30,8 +30,8 @@ struct FailoverChecks {
                 if let error { return done(.failure(error)) }
                 checkSequenceReads(statement.statement) { error in
                     if let error { return done(.failure(error)) }
-                    guard checked.options.pinnedValues?.insertID ?? 0 != 0 else { return done(.success(checked)) }
-                    mayPinInsertID(statement.statement) { mayPin in
+                    guard let check = InsertIDCheck(statement, environment, lease, mode: mode) else { return done(.success(checked)) }
+                    check.mayPin { mayPin in
                         if !mayPin { checked.options.pinnedValues?.insertID = 0 }
                         done(.success(checked))
                     }
@@ -64,26 +64,6 @@ struct FailoverChecks {
         let wasRolledBack = lease.connection.inTransaction || !lease.connection.autocommit || local.options.outcomeID != nil
         guard wasRolledBack || kind.isPlainRead else { return done(kind.mayChangeData ? refusal : nil) }
         mayReach(wasRolledBack ? .nonTransactionalTable : .storedFunction, statement) { isReached, _ in done(isReached ? refusal : nil) }
-    }
-
-    /// Asks whether the statement's own table is the only one that can draw the pinned AUTO_INCREMENT value.
-    func mayPinInsertID(_ statement: Statement, _ done: @escaping (Bool) -> Void) {
-        let current = if case .execution(let values) = statement.form { values.database } else { lease.connection.session.database }
-        guard let insert = PlainInsert(statement.sql, statement.classification, mode: mode), let database = insert.database ?? current else {
-            return done(false)
-        }
-        let literal: ([UInt8]) -> String = { "CONVERT(\(SQLText.hexLiteral($0, in: lease.connection.charset)) USING utf8mb3)" }
-        let schema = literal(database)
-        let table = literal(insert.table)
-        let sql = """
-            SET STATEMENT max_statement_time=2 FOR SELECT EXISTS (SELECT 1 FROM information_schema.TABLES \
-            WHERE TABLE_SCHEMA = \(schema) AND TABLE_NAME = \(table) AND TABLE_TYPE IN ('BASE TABLE', 'SYSTEM VERSIONED')) \
-            AND NOT EXISTS (SELECT 1 FROM information_schema.TRIGGERS \
-            WHERE EVENT_OBJECT_SCHEMA = \(schema) AND EVENT_OBJECT_TABLE = \(table) AND EVENT_MANIPULATION = 'INSERT') \
-            AND NOT EXISTS (SELECT 1 FROM mysql.proc WHERE type <> 'PROCEDURE' \
-            AND name IN (\((insert.calledNames.map { literal($0) + " COLLATE utf8mb3_general_ci" } + ["NULL"]).joined(separator: ", "))))
-            """
-        environment.administratorConnection.query(sql) { if lease.isActive { done((try? $0.get())?.firstField == "1") } }
     }
 
     // MARK: Lost sequence values

@@ -27,9 +27,9 @@ struct ObjectNames {
         return identifiers.contains { !$0.utf8.allSatisfy { $0 < 0x80 } || !keys.isDisjoint(with: Self.words($0)) }
     }
 
-    private static func key(_ name: String) -> String { words(name).max { $0.utf8.count < $1.utf8.count } ?? "" }
+    static func key(_ name: String) -> String { words(name).max { $0.utf8.count < $1.utf8.count } ?? "" }
 
-    private static func words(_ text: String) -> [String] {
+    static func words(_ text: String) -> [String] {
         let isWordByte: (UInt8) -> Bool = { (0x61...0x7a).contains($0 | 0x20) || (0x30...0x39).contains($0) || $0 == 0x5f || $0 == 0x24 }
         // A version comment's number may adjoin a name.
         return text.utf8.split { !isWordByte($0) }.map { String(decoding: $0.drop { (0x30...0x39).contains($0) }, as: UTF8.self).lowercased() }

@@ -25,6 +25,7 @@ final class TransactionReplayer {
 
     func statementReceived(_ sql: [UInt8], _ form: StatementForm, number: UInt64) {
         guard scope.state.isDriverClient else { return }
+        scope.replies.holdsRollbacks = !scope.state.isForwarded
         machine.statementReceived(ReplayMachine.Request(sql, form, number: number), hasID: scope.state.transactionIDs.nextID != nil)
     }
 
@@ -95,6 +96,7 @@ final class TransactionReplayer {
             driver.submit(entry.sql, entry.form, number: 0, RunOptions(pinnedValues: entry.values, isRepetition: !entry.isConfirmed))
         case .resume(let request, let isRepetition):
             lastReplayed = MeasuredStatement(request.sql)
+            scope.replies.holdsRollbacks = true
             driver.submit(request.sql, request.form, number: request.number, RunOptions(isRepetition: isRepetition))
         case .abandon(let error): scope.state.transactionAbandoned(with: error)
         case .recordResult(let isCompleted):
@@ -102,6 +104,12 @@ final class TransactionReplayer {
             if isCompleted { return environment.log.info("a transaction was replayed", ["session": "\(scope.id.rawValue)"]) }
             environment.log.notice(
                 "a transaction could not be replayed", ["session": "\(scope.id.rawValue)", "statement": lastReplayed?.digestText() ?? "-"])
+        case .checkNames(let names, let delayMs):
+            timer = environment.loop.after(milliseconds: delayMs) { [self, driver] in
+                driver.mayReachNonTransactionalTable(names) { [self] mayLast in
+                    perform(after: 0) { $0.machine.namesChecked(mayLast: mayLast, $0.environment.conditions, nowMs: EventLoop.nowMs()) }
+                }
+            }
         case .send(let error): scope.replies.failed(error)
         case .finish(let hasAnswered):
             lastReplayed = nil

@@ -1,0 +1,76 @@
+import ClusterModel
+package import MariaDBConnector
+
+package struct SequenceName: Hashable, Sendable {
+    package let database: String
+    package let name: String
+
+    package init(database: String, name: String) {
+        self.database = database
+        self.name = name
+    }
+
+    /// Reads the first two fields of a row of `SequenceMarks.listSQL` or `SequenceMarks.selectSQL`.
+    package init(_ row: [String?]) { self.init(database: row[0] ?? "", name: row[1] ?? "") }
+
+    fileprivate var literals: String { "\(Quoting.stringLiteral(database)), \(Quoting.stringLiteral(name))" }
+    fileprivate var sql: String { "\(Quoting.identifier(database)).\(Quoting.identifier(name))" }
+}
+
+/// The first value of a sequence that the master has not put into its cache.
+package struct SequenceMark: Equatable, Sendable {
+    let value: Int128
+    /// The number of times that the sequence has cycled.
+    let round: UInt64
+
+    /// Reads the last two fields of a row of `SequenceMarks.selectSQL` or `SequenceMarks.stateSQL`.
+    package init?(_ row: [String?]) {
+        let fields: [String] = row.suffix(2).compactMap(\.self)
+        guard fields.count == 2, let value = Int128(fields[0]), let round = UInt64(fields[1]) else { return nil }
+        self.value = value
+        self.round = round
+    }
+}
+
+/// The SQL for `ddbnode.sequences`, the replicated table that has the mark of each sequence in use.
+package enum SequenceMarks {
+    package static let createSQL: String = """
+        CREATE TABLE IF NOT EXISTS ddbnode.sequences (db VARBINARY(256) NOT NULL, name VARBINARY(256) NOT NULL, next_value DECIMAL(20) NOT NULL, \
+        round BIGINT UNSIGNED NOT NULL, PRIMARY KEY (db, name)) ENGINE=InnoDB
+        """
+    package static let selectSQL: String = "SELECT db, name, next_value, round FROM ddbnode.sequences"
+    package static let listSQL: String = """
+        SELECT TABLE_SCHEMA, TABLE_NAME FROM information_schema.TABLES WHERE TABLE_TYPE = 'SEQUENCE' \
+        AND TABLE_SCHEMA NOT IN ('mysql', 'information_schema', 'performance_schema', 'sys')
+        """
+
+    /// Returns the marks in the result of `selectSQL`.
+    package static func marks(_ rows: [[String?]]) -> [SequenceName: SequenceMark] {
+        var marks: [SequenceName: SequenceMark] = [:]
+        for row in rows { marks[SequenceName(row)] = SequenceMark(row) }
+        return marks
+    }
+
+    /// The query fails instead of waiting for a lock.
+    package static func stateSQL(_ sequence: SequenceName) -> String {
+        "SET STATEMENT lock_wait_timeout=0 FOR SELECT next_not_cached_value, cycle_count FROM \(sequence.sql)"
+    }
+
+    /// Returns the statements that turn the table's rows from `old` into `new`.
+    package static func storeSQL(_ new: [SequenceName: SequenceMark], over old: [SequenceName: SequenceMark]) -> [String] {
+        let changed: [String] = new.filter { old[$0.key] != $0.value }.map { "(\($0.key.literals), \($0.value.value), \($0.value.round))" }
+        let gone: [String] = old.keys.filter { new[$0] == nil }.map { "(\($0.literals))" }
+        return (changed.isEmpty ? [] : ["REPLACE INTO ddbnode.sequences VALUES \(changed.joined(separator: ", "))"])
+            + (gone.isEmpty ? [] : ["DELETE FROM ddbnode.sequences WHERE (db, name) IN (\(gone.joined(separator: ", ")))"])
+    }
+
+    /// The server ignores a mark that the sequence has passed.
+    static func advanceSQL(_ sequence: SequenceName, to mark: SequenceMark) -> String {
+        "DO SETVAL(\(sequence.sql), \(mark.value), 0, \(mark.round))"
+    }
+}
+
+extension DatabaseError {
+    /// Besides a missing table, these are ER_BAD_FIELD_ERROR, ER_NOT_SEQUENCE and ER_UNKNOWN_SEQUENCES.
+    package var isMissingSequence: Bool { isMissingTable || [1054, 4089, 4091].contains(number) }
+}

@@ -1,0 +1,79 @@
+import EventLoop
+import LocalDatabase
+import MySQLProtocol
+import SessionMachine
+import StatementGate
+import Synchronization
+
+/// A statement that has run, and whose reply must wait until the marks of its sequences are replicated.
+struct SequenceUse: Sendable {
+    /// See `SequenceReach.sequences(namedBy:)`. Nil if the statement may have used any sequence.
+    let words: Set<String>?
+    /// Whether the statement may have created or renamed a sequence, or has used one that the node does not know.
+    let changesList: Bool
+    /// Whether the session holds table locks, which may be what keeps the node from reading a sequence.
+    let holdsLocks: Bool
+}
+
+/// Tells the client loops of a master which statements need its `SequenceKeeper`. It is thread-safe.
+final class SequenceWatch: Sendable {
+    /// Replicates the marks that a statement needs. The completion handler receives nil on success, and otherwise the reason.
+    typealias Keeper = @LoopActor @Sendable (SequenceUse, @escaping @LoopActor @Sendable (String?) -> Void) -> Void
+
+    private struct State {
+        var keeper: Keeper?
+        /// Nil until the sequences are listed.
+        var reach: SequenceReach?
+    }
+
+    private static let ddlClasses: StatementClasses = [StatementClasses(.tableDefinition), StatementClasses(.drop)]
+
+    private let state: Mutex<State> = Mutex(State())
+    /// A lock-free summary, because every statement reads it.
+    private let mayExist: Atomic<Bool> = Atomic(false)
+
+    /// - Parameter keeper: nil unless this node serves as master.
+    func publish(_ reach: SequenceReach?, by keeper: Keeper?) {
+        state.withLock { $0 = State(keeper: keeper, reach: reach) }
+        mayExist.store(keeper != nil && reach?.sequences.isEmpty != true, ordering: .releasing)
+    }
+
+    /// Returns false for nearly all statements on a server without sequences.
+    func mayConcern(_ kind: Classification) -> Bool {
+        mayExist.load(ordering: .acquiring) || kind.sessionFacts.contains(.advancesSequence) || !kind.classes.isDisjoint(with: Self.ddlClasses)
+    }
+
+    /// Returns nil if the statement can have used or changed no sequence.
+    ///
+    /// - Parameters:
+    ///   - generation: the current value of `SharedClientState.routineGeneration`.
+    ///   - mayReadViews: whether a view may exist that calls a function or uses a sequence.
+    func use(by statement: Statement, hasSucceeded: Bool, _ session: borrowing LocalState, mode: LexicalMode, generation: Int, mayReadViews: Bool)
+        -> (SequenceUse, Keeper)?
+    {
+        let kind: Classification = statement.classification
+        let isDDL: Bool = !kind.classes.isDisjoint(with: Self.ddlClasses)
+        let drawsOnlyThroughView: Bool = !isDDL && !kind.mayAdvanceSequence && !kind.hasCompoundStatement
+        guard statement.form.executesStatement, !drawsOnlyThroughView || mayReadViews && kind.classes != StatementClasses(.transaction),
+            case let current = state.withLock({ $0 }), let keeper = current.keeper
+        else { return nil }
+        let words: Set<String>? = Self.words(of: statement, in: session.database, mode: mode)
+        let isNamed: Bool = words.flatMap { current.reach?.sequences(namedBy: $0).isEmpty } != true
+        let isUnknown: Bool = hasSucceeded && kind.sessionFacts.contains(.advancesSequence) && !isNamed && !session.pins.mayHaveTemporaryTables
+        let mayDefine: Bool = isDDL && words.map { $0.contains("sequence") || isNamed && !$0.isDisjoint(with: ["rename", "like"]) } ?? true
+        let use: SequenceUse = SequenceUse(words: words, changesList: isUnknown || mayDefine, holdsLocks: session.pins.contains(.tableLocks))
+        guard let reach = current.reach, !use.changesList else { return (use, keeper) }
+        guard reach.generation == generation else { return reach.sequences.isEmpty ? nil : (use, keeper) }
+        return (drawsOnlyThroughView ? words?.isDisjoint(with: reach.views) != true && !reach.views.isEmpty : isNamed) ? (use, keeper) : nil
+    }
+
+    private static func words(of statement: Statement, in current: [UInt8]?, mode: LexicalMode) -> Set<String>? {
+        // The server ignores accents in the names of routines.
+        guard !statement.classification.sessionFacts.contains(.executesPrepared),
+            let names = SessionFunctions.identifiers(in: statement.sql, mode: mode),
+            names.allSatisfy({ $0.utf8.allSatisfy { $0 < 0x80 } })
+        else { return nil }
+        let database: [UInt8]? = if case .execution(let values) = statement.form { values.database } else { current }
+        return Set(names.flatMap(ObjectNames.words) + ["", ObjectNames.key(String(decoding: database ?? [], as: UTF8.self))])
+    }
+}

@@ -1,0 +1,121 @@
+import ClusterHarness
+import Glibc
+import Testing
+
+extension ClusterTier {
+    /// A value that a client has received stays its own after a change of master.
+    @Suite struct GeneratedValueTests {
+        /// The master keeps its role while the test holds the slaves.
+        private static let slowElections = ["failover": #"{"mode": "automatic", "electionTimeoutMs": 3000, "clientWaitMs": 30000}"#]
+
+        private func waitForCommits(_ count: Int, on master: NodeProcess) throws {
+            let waiting = "SELECT COUNT(*) FROM information_schema.PROCESSLIST WHERE STATE IN ('Waiting for semi-sync ACK from slave', 'Commit')"
+            try waitUntil("\(count) commits wait") { try Int(master.root(waiting)) ?? 0 >= count }
+        }
+
+        @Test(arguments: [false, true]) func `LAST_INSERT_ID() is that of a write whose reply was lost`(isExplicit: Bool) throws {
+            try Cluster.runWithGateway(["CREATE TABLE t (id INT AUTO_INCREMENT PRIMARY KEY)"], Self.slowElections) { cluster, session in
+                nonisolated(unsafe) let driver = try session("INSERT INTO t VALUES (NULL)")
+                let before = try driver.run("SELECT @@last_gtid")
+                try driver.reset()
+                try driver.run("INSERT INTO t VALUES (NULL)")
+                try cluster.waitForSlaves()
+                let sent = try cluster.master.root("SELECT @@gtid_binlog_pos")
+                for slave in cluster.slaves { try slave.hold() }
+                let insert = Background { try driver.run("INSERT INTO t VALUES (\(isExplicit ? "50" : "NULL"))") }
+                try waitForCommits(1, on: cluster.master)
+                // The node has shipped the transaction by the time that it answers a later request.
+                _ = try cluster.master.status("role")
+                cluster.master.kill()
+                for slave in cluster.slaves { slave.signal(SIGCONT) }
+                _ = try insert.value()
+                #expect(try driver.run("SELECT LAST_INSERT_ID(), MAX(id), COUNT(*) FROM t") == [isExplicit ? "2|50|3" : "3|3|3"])
+                #expect(try ![before, [sent], [""]].contains(driver.run("SELECT @@last_gtid")))
+            }
+        }
+
+        @Test func `a replay keeps its IDs only if no other row has had them`() throws {
+            let taken = ["single": "VALUES (NULL)", "several": "VALUES (NULL), (NULL), (NULL)", "returned": "VALUES (), (), () RETURNING id"]
+            let schema =
+                (taken.keys + ["passed"]).map { "CREATE TABLE \($0) (id SMALLINT AUTO_INCREMENT PRIMARY KEY)" }
+                + ["CREATE TABLE shared (id INT AUTO_INCREMENT, KEY (id))"]
+            try Cluster.runWithGateway(schema, Self.slowElections) { cluster, session in
+                // Each replay stops at the gate, which a session without the gateway closes first.
+                let wait = "SELECT GET_LOCK('gate', 60)"
+                func begin(_ insert: String) throws -> Driver { try session("BEGIN", wait, "SELECT RELEASE_LOCK('gate')", "INSERT INTO \(insert)") }
+                let losers = try (taken.map { "\($0) \($1)" } + ["shared VALUES (NULL)"]).map(begin)
+                let winner = try begin("passed VALUES (NULL), (NULL)")
+                try session("INSERT INTO passed VALUES (NULL)")
+                try cluster.waitForSlaves()
+                let gateway = try #require(session.pid)
+                try Processes.hold(gateway)
+                defer { kill(gateway, SIGCONT) }
+                cluster.master.kill()
+                let other = try Driver(cluster.waitForLeader(), database: "d")
+                try other.run(wait)
+                kill(gateway, SIGCONT)
+                for sql in [
+                    "INSERT INTO single VALUES (NULL)", "INSERT INTO several VALUES (3)", "INSERT INTO returned VALUES (3)",
+                    "INSERT INTO shared VALUES (NULL)", "INSERT INTO passed VALUES (NULL)",
+                ] + (taken.keys + ["passed"]).map({ "DELETE FROM \($0)" }) + ["SELECT RELEASE_LOCK('gate')"] { try other.run(sql) }
+                for driver in losers { try driver.refused(1213, "COMMIT") }
+                try winner.run("COMMIT")
+                #expect(try other.run("SELECT id FROM passed") == ["1", "2"])
+            }
+        }
+
+        private static let sequenceSchema = [
+            "CREATE SEQUENCE s CACHE 100", "CREATE TABLE t (id INT PRIMARY KEY DEFAULT NEXTVAL(s))", "CREATE VIEW v AS SELECT NEXTVAL(s)",
+            "CREATE FUNCTION f() RETURNS INT RETURN NEXTVAL(s)", "CREATE PROCEDURE p() SELECT f()", "CREATE TABLE u (id INT)",
+            "CREATE TRIGGER number BEFORE INSERT ON u FOR EACH ROW SET NEW.id = NEXT VALUE FOR s",
+        ]
+
+        /// The statement that has refilled the cache is still running, so the log has nothing of the refill.
+        @Test(arguments: [
+            "SELECT NEXTVAL(s)", "SELECT f()", "CALL p()", "SELECT * FROM v", "INSERT INTO t VALUES () RETURNING id",
+            "INSERT INTO u VALUES (0) RETURNING id", "EXECUTE IMMEDIATE 'SELECT NEXTVAL(d.s)'",
+        ])
+        func `a value from another statement's refill is not given out again`(draw: String) throws {
+            try Cluster.runWithGateway(Self.sequenceSchema) { cluster, session in
+                // The node reads the definitions in the meantime.
+                for _ in 0..<100 { try session("SELECT NEXTVAL(s)") }
+                nonisolated(unsafe) let slow = try Driver(cluster.master, database: "d")
+                let refill = Background { try? slow.run("SELECT NEXTVAL(s), SLEEP(60)") }
+                try waitUntil("the cache is refilled") { try cluster.master.root("SELECT next_not_cached_value FROM d.s") == "201" }
+                #expect(try session().run(draw) == ["102"])
+                cluster.master.kill()
+                #expect(try session().run(draw) == ["201"])
+                _ = try refill.value()
+            }
+        }
+
+        @Test func `no value is given out before a quorum has its refill`() throws {
+            try Cluster.runWithGateway(Self.sequenceSchema, Self.slowElections) { cluster, session in
+                try session("SELECT NEXTVAL(s) FROM seq_1_to_100")
+                nonisolated(unsafe) let drivers = try (0..<3).map { _ in try Driver(cluster.master, database: "d") }
+                for slave in cluster.slaves { slave.kill() }
+                let draws = ["SELECT NEXTVAL(s)", "SELECT f()", "CALL p()"].enumerated().map { index, sql in
+                    Background { try? drivers[index].run(sql) }
+                }
+                #expect(try draws.map { try $0.value() } == [nil, nil, nil])
+            }
+        }
+
+        @Test func `refills that are logged in the wrong order move no sequence back, and a restart of a sequence holds`() throws {
+            try Cluster.runWithGateway(["CREATE SEQUENCE s NOCACHE", "CREATE SEQUENCE again", "CREATE SEQUENCE gone"]) { cluster, session in
+                let gate = try session("SELECT GET_LOCK('gate', 60)", "DO NEXTVAL(again), NEXTVAL(gone)")
+                nonisolated(unsafe) let slow = try session()
+                let first = Background { try slow.run("SELECT NEXTVAL(s), GET_LOCK('gate', 60) + RELEASE_LOCK('gate')") }
+                try waitUntil("the first has drawn") { try cluster.master.root("SELECT next_not_cached_value FROM d.s") == "2" }
+                #expect(try gate.run("SELECT NEXTVAL(s)") == ["2"])
+                for sql in ["DO RELEASE_LOCK('gate')", "ALTER SEQUENCE again RESTART", "DROP SEQUENCE gone", "CREATE SEQUENCE gone"] {
+                    try gate.run(sql)
+                }
+                #expect(try first.value() == ["1|2"])
+                for index in [1, 2] { try cluster.switchOver(to: cluster.slave(index)) }
+                try Driver(cluster.slave(2)).run(".verify")
+                #expect(try session().run("SELECT NEXTVAL(s), NEXTVAL(again), NEXTVAL(gone)") == ["3|1|1"])
+            }
+        }
+    }
+}
