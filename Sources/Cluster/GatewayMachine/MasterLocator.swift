@@ -8,6 +8,8 @@ package struct MasterLocator {
     private struct Link {
         /// Nil until the first one arrives.
         var heartbeat: Heartbeat?
+        /// Nil for a node of release 0.3.0, which is judged only against the nodes that the gateway hears now.
+        var statement: MasterHistory.Statement?
         var silentMs: Int = 0
 
         var silentMsMax: Int {
@@ -21,22 +23,34 @@ package struct MasterLocator {
     private static let greetingTimeoutMs: Int = 3000
     private static let memberTimeoutMs: Int = 5000
     private static let listedFailuresMax: Int = 3
+    private static let surveyMsMax: Int = 1500
 
     package private(set) var master: NodeAddress?
     package private(set) var isRevoked: Bool = false
     private var links: [NodeAddress: Link] = [:]
     /// The reason why the last link to each address has ended, until another one works.
     private var failures: [NodeAddress: String] = [:]
+    /// The caller stores this before it acts on `master`.
+    package private(set) var history: MasterHistory
+    /// After a time without any link, the first node to answer may belong to a side that has been replaced. So the others get a moment too.
+    private var survey: (answered: Set<NodeAddress>, elapsedMs: Int)?
+    private var formerMaster: MasterHistory.Statement?
 
-    package init() {}
+    package init(_ history: MasterHistory = MasterHistory()) { self.history = history }
+
+    /// Whether the gateway knows that the last master that it followed has a successor.
+    package var isFormerMasterReplaced: Bool { master == nil && formerMaster.flatMap(history.objection) != nil }
 
     package var mastersHeartbeat: Heartbeat? { master.flatMap { links[$0]?.heartbeat } }
     package var reachableCount: Int { links.values.count { $0.heartbeat != nil } }
 
     package mutating func dialed(_ address: NodeAddress) { links[address] = Link() }
 
-    package mutating func received(_ heartbeat: Heartbeat, from address: NodeAddress) {
-        links[address] = Link(heartbeat: heartbeat)
+    /// - Parameter members: the UUIDs in the node's member list.
+    package mutating func received(_ heartbeat: Heartbeat, _ standing: GatewayMessage.Standing?, members: Set<String>, from address: NodeAddress) {
+        if reachableCount == 0 { survey = ([], 0) }
+        survey?.answered.insert(address)
+        links[address] = Link(heartbeat: heartbeat, statement: standing.map { MasterHistory.Statement(standing: $0, heartbeat: heartbeat, members: members) })
         failures[address] = nil
         if heartbeat.slot != nil { isRevoked = false }
         chooseMaster()
@@ -46,6 +60,7 @@ package struct MasterLocator {
     package mutating func linkEnded(_ address: NodeAddress, reason: String?) {
         links[address] = nil
         failures[address] = reason
+        survey?.answered.insert(address)
         chooseMaster()
     }
 
@@ -54,25 +69,41 @@ package struct MasterLocator {
     /// Returns the links that the caller must end. It must not count a time in which the gateway itself did not run.
     package mutating func timePassed(milliseconds: Int) -> [NodeAddress] {
         for address in links.keys { links[address]?.silentMs += milliseconds }
+        survey?.elapsedMs += milliseconds
+        if survey != nil { chooseMaster() }
         return links.filter { $0.value.silentMs > $0.value.silentMsMax }.map(\.key)
     }
 
     /// A deposed master may not know of its successor yet, so its claim does not count once any node does.
     private mutating func chooseMaster() {
-        let epoch: UInt64? = links.values.compactMap { $0.heartbeat?.knowsMaster == true ? $0.heartbeat?.epoch : nil }.max()
-        let claimants: [NodeAddress] = links.filter { $0.value.heartbeat?.slot != nil && $0.value.heartbeat?.epoch == epoch }.map(\.key)
+        for node in links.values.compactMap(\.statement) { history.record(node, isFollowed: false) }
+        if let survey, survey.elapsedMs < Self.surveyMsMax, !survey.answered.isSuperset(of: Set(links.keys).union(failures.keys)) { return master = nil }
+        survey = nil
+        var informed: [NodeAddress: Link] = links.filter { $0.value.heartbeat?.knowsMaster == true && $0.value.statement.flatMap(history.objection) == nil }
+        let known: [NodeAddress: Link] = informed.filter { $0.value.statement.map(history.concerns) ?? true }
+        if !known.isEmpty { informed = known }
+        let epoch: UInt64? = informed.values.compactMap { $0.heartbeat?.epoch }.max()
+        let claimants: [NodeAddress] = informed.filter { $0.value.heartbeat?.slot != nil && $0.value.heartbeat?.epoch == epoch }.map(\.key)
         // One node may be known under two addresses.
         if !claimants.contains(where: { $0 == master }) { master = claimants.first }
+        guard let master else { return }
+        formerMaster = links[master]?.statement
+        if let formerMaster { history.record(formerMaster, isFollowed: true) }
     }
 
     /// The cause for an application's error message.
     package var noMasterReason: String {
         if isRevoked { return "the key of this gateway was revoked; give it a new one with ddbnode join --gateway --force" }
-        let listed: [String] = failures.map { "\($0.key) \($0.value)" }.sorted()
+        let replaced: [String] = links.compactMap { address, link in
+            link.heartbeat?.slot == nil ? nil : link.statement.flatMap(history.objection).map { "\(address) claims to be master, but \($0)" }
+        }
         let summary: String =
             reachableCount == 0
             ? "this gateway reaches no node"
-            : links.values.contains { $0.heartbeat?.knowsMaster == true } ? "no master has admitted this gateway" : "the cluster has no master now"
+            : !replaced.isEmpty
+                ? "this gateway does not reach the latest master"
+                : links.values.contains { $0.heartbeat?.knowsMaster == true } ? "no master has admitted this gateway" : "the cluster has no master now"
+        let listed: [String] = replaced.sorted() + failures.map { "\($0.key) \($0.value)" }.sorted()
         return ([summary] + listed.prefix(Self.listedFailuresMax)).joined(separator: "; ")
     }
 }

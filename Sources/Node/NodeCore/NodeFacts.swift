@@ -79,6 +79,8 @@ package struct GatewayFacts: Sendable, Equatable {
     /// The slot of the sessions' IDs. Nil until the first master has admitted the gateway.
     package var slot: UInt32?
     package var reachableNodeCount: Int = 0
+    /// Whether the last master has a successor, which has not admitted the gateway yet.
+    package var isFormerMasterReplaced: Bool = false
     package var isDraining: Bool = false
 
     package init(instance: String) { self.instance = instance }

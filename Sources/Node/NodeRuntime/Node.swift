@@ -81,7 +81,7 @@ import TableChecksums
         context: context, elections: elections, role: { [unowned self] in roles.current },
         storeList: { [unowned self] list throws(SystemError) in try members.store(list) })
     private(set) lazy var splitClaimant: SplitClaimant = SplitClaimant(splitParty) { [unowned self] in clients }
-    private(set) lazy var splitResponder: SplitResponder = SplitResponder(splitParty)
+    private(set) lazy var splitResponder: SplitResponder = SplitResponder(splitParty) { [unowned self] in clients.nodeChanged() }
 
     init(
         _ loop: EventLoop, _ threads: ClientThreads, _ start: StartConfiguration, _ directory: NodeDirectory, address: String, log: NodeLog

@@ -89,7 +89,7 @@ import Telemetry
         facts.hasServedClients = supervisor.hasServedClients
         facts.writeRefusal = roles.current.activeRole?.writeRefusal ?? node.importKeeper.writeRefusal
         facts.formerMasterHeardMs = elections.formerLeaderHeardMs
-        facts.dataRefusal = context.isWitness ? .witnessRefusal(master: roles.masterDescription) : membership.removalError
+        facts.dataRefusal = context.isWitness ? .witnessRefusal(master: roles.masterDescription) : membership.removalError ?? node.splitResponder.exclusionError
         facts.delaysWrites = roles.isSwitchingOver || node.splitClaimant.delaysWrites
         facts.isStopping = context.isStopping
         facts.isDatabaseUp = context.database.isUp
@@ -176,7 +176,7 @@ import Telemetry
     // MARK: Health
 
     var health: Health {
-        if let removal = membership.removalError { return .problem("Not serving: \(removal.messageText).") }
+        if let refusal = membership.removalError ?? node.splitResponder.exclusionError { return .problem("Not serving: \(refusal.messageText).") }
         let own = roleIndependentProblems
         let role = roleHealth
         let all = own + [role.problem ?? (own.isEmpty ? roles.current.follower?.clusterProblem : nil)].compactMap { $0 }

@@ -57,9 +57,11 @@ extension MemberList {
     package func forcing(_ promoted: WriterID, firstEpochAtRisk: Epoch, nowUnixMs: Int, isFinal: Bool = false) -> MemberList {
         let members: [Member] = configuration.members.map { $0.withKind($0.id == promoted.node ? .voter : .learner) }
         let open: Split? = excludedMembers.isEmpty ? nil : split
+        // Gateways order promotions by their times.
+        let beganAtUnixMs: Int = max(nowUnixMs, (split?.beganAtUnixMs ?? -1) + 1)
         var next = Split(
             id: promoted, firstEpoch: open?.firstEpoch ?? promoted.epoch,
-            firstEpochAtRisk: min(firstEpochAtRisk, open?.firstEpochAtRisk ?? firstEpochAtRisk), beganAtUnixMs: max(0, nowUnixMs),
+            firstEpochAtRisk: min(firstEpochAtRisk, open?.firstEpochAtRisk ?? firstEpochAtRisk), beganAtUnixMs: beganAtUnixMs,
             excluded: Set(members.map(\.id)).union(split?.excluded ?? []).subtracting([promoted.node]))
         next.isFinal = isFinal
         let stamp = ConfigurationStamp(epoch: promoted.epoch, version: configuration.stamp.version + 1)

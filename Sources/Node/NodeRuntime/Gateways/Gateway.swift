@@ -18,6 +18,13 @@ import TextFrontEnd
 
 /// A running gateway. It follows the cluster over a link to every member, and tells its sessions where the master is.
 @LoopActor final class Gateway {
+    /// What a node has last said on its present link.
+    private struct Description {
+        var members: [String: NodeAddress]?
+        var standing: GatewayMessage.Standing?
+        var defaults: GatewayMessage?
+    }
+
     private static let tickMs: Int = 50
 
     private let loop: EventLoop
@@ -37,10 +44,9 @@ import TextFrontEnd
     private var members: KnownMembers
     private var addressBook: AddressBook
     private var links: [NodeAddress: MemberLink] = [:]
-    private var locator: MasterLocator = MasterLocator()
-    /// The last list and the last defaults of each link.
-    private var lists: [NodeAddress: [String: NodeAddress]] = [:]
-    private var defaults: [NodeAddress: GatewayMessage] = [:]
+    private var locator: MasterLocator
+    private var historyFile: MasterHistoryFile
+    private var descriptions: [NodeAddress: Description] = [:]
     private var appliedDefaults: GatewayMessage?
     private var master: NodeAddress?
     private var databaseVersion: String = ""
@@ -57,6 +63,8 @@ import TextFrontEnd
         self.log = log
         own = GatewayFacts(instance: instance)
         addressBook = AddressBook(directory: directory, log: log)
+        historyFile = MasterHistoryFile(directory: directory, log: log)
+        locator = MasterLocator(historyFile.history)
         members = KnownMembers(directory: directory, seeds: (settings.masterAddress.map { [$0] } ?? []) + settings.peers, log: log)
     }
 
@@ -68,6 +76,7 @@ import TextFrontEnd
         if mastersReplay == .off || settings.failover.replay == .all { facts.settings.failover.replay = mastersReplay }
         facts.gateway = own
         facts.gateway?.reachableNodeCount = locator.reachableCount
+        facts.gateway?.isFormerMasterReplaced = locator.isFormerMasterReplaced
         facts.masterAddress = master
         facts.formerMasterHeardMs = formerMasterHeardMs
         facts.noMasterReason = master == nil ? locator.noMasterReason : ""
@@ -93,6 +102,7 @@ import TextFrontEnd
     /// Each tick counts as its nominal time, so that a gateway that was paused does not take its links for silent.
     private func tick() {
         for address in locator.timePassed(milliseconds: Self.tickMs) { links[address]?.restart(because: "does not answer") }
+        followMaster()
         let nowMs: Int = EventLoop.nowMs()
         if master == nil, nowMs - masterHeardMs >= electionTimeoutMs { clients.broadcast { $0.masterFellSilent() } }
         if nowMs - lastReportMs >= MasterLocator.reportIntervalMs {
@@ -122,7 +132,7 @@ import TextFrontEnd
         let wanted: Set<NodeAddress> = members.addresses.union(master.map { [$0] } ?? [])
         for address in links.keys where !wanted.contains(address) {
             links.removeValue(forKey: address)?.stop()
-            (lists[address], defaults[address]) = (nil, nil)
+            descriptions[address] = nil
             locator.linkEnded(address, reason: nil)
         }
         for address in wanted where links[address] == nil {
@@ -137,7 +147,7 @@ import TextFrontEnd
         case .dialed: locator.dialed(address)
         case .message(let message): handle(message, from: address)
         case .ended(let reason):
-            (lists[address], defaults[address]) = (nil, nil)
+            descriptions[address] = nil
             locator.linkEnded(address, reason: reason)
         }
         followMaster()
@@ -150,14 +160,15 @@ import TextFrontEnd
             guard !keys.isEmpty || cluster == settings.cluster.name && members.matches(list, from: address) else {
                 return links[address]?.restart(because: "belongs to another cluster, named \(cluster)") ?? ()
             }
-            lists[address] = list
+            descriptions[address, default: Description()].members = list
             members.record(list, isFromMaster: address == master)
             updateLinks()
-        case .defaults: defaults[address] = message
+        case .standing(let standing): descriptions[address, default: Description()].standing = standing
+        case .defaults: descriptions[address, default: Description()].defaults = message
         case .heartbeat(let heartbeat):
             // A node that has not joined a cluster yet has no list.
-            guard lists[address] != nil else { return locator.dialed(address) }
-            locator.received(heartbeat, from: address)
+            guard let node = descriptions[address], let list = node.members else { return locator.dialed(address) }
+            locator.received(heartbeat, node.standing, members: Set(list.keys), from: address)
             followMaster()
             if address == master { masterHeardMs = EventLoop.nowMs() }
         case .kill(let request, let kill): clients.perform(kill) { [weak link = links[address]] in link?.send(.killed(request: request, $0)) }
@@ -183,9 +194,11 @@ import TextFrontEnd
     // MARK: The master
 
     private func followMaster() {
+        if locator.history != historyFile.history { clients.nodeChanged() }
+        historyFile.store(locator.history)
         if let heartbeat = locator.mastersHeartbeat, let address = locator.master {
             electionTimeoutMs = heartbeat.electionTimeoutMs
-            apply(defaults[address])
+            apply(descriptions[address]?.defaults)
             if own.slot != heartbeat.slot { take(heartbeat.slot) }
         }
         guard locator.master != master else { return }
@@ -196,7 +209,7 @@ import TextFrontEnd
         guard let master else { return }
         log.notice("forwarding to the master", ["master": "\(master)"])
         clients.broadcast { $0.masterChanged() }
-        if let list = lists[master] { members.record(list, isFromMaster: true) }
+        if let list = descriptions[master]?.members { members.record(list, isFromMaster: true) }
         updateLinks()
     }
 

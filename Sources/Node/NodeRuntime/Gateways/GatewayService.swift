@@ -125,10 +125,11 @@ import Telemetry
         endSessions(of: leases.expire(olderThanMs: Self.silenceMsMax, nowMs: nowMs))
         readRevokedKeysIfDue()
         let revokedKeys: Set<String>? = revokedKeys
-        let messages: [GatewayMessage] = describeCluster(isAdmitting: revokedKeys != nil)
+        let isAdmitting: Bool = revokedKeys != nil && node.splitResponder.exclusionError == nil
+        let messages: [GatewayMessage] = describeCluster(isAdmitting: isAdmitting)
         if messages != description.messages { description = (messages, description.count + 1) }
         let heartbeat: GatewayMessage.Heartbeat = GatewayMessage.Heartbeat(
-            epoch: node.elections.epoch.rawValue, knowsMaster: node.roles.masterAddress != nil,
+            epoch: node.elections.epoch.rawValue, knowsMaster: node.elections.leader != nil && node.roles.masterAddress != nil,
             electionTimeoutMs: context.settings.failover.electionTimeoutMs)
         for (number, link) in links {
             let isRevoked: Bool = GatewayLeases.isRevoked(link.keyID, revokedKeys ?? [])
@@ -136,7 +137,7 @@ import Telemetry
             if isRevoked || nowMs - link.heardAtMs > Self.silenceMsMax {
                 links.removeValue(forKey: number)?.channel.close()
             } else if link.report != nil {
-                send(heartbeat, on: link, isAdmitting: revokedKeys != nil, nowMs: nowMs)
+                send(heartbeat, on: link, isAdmitting: isAdmitting, nowMs: nowMs)
             }
         }
         isTickScheduled = !links.isEmpty || !leases.byInstance.isEmpty
@@ -147,7 +148,13 @@ import Telemetry
         let members: [String: NodeAddress] = Dictionary(context.membership.configuration.members.map { ($0.uuid, $0.address) }) { $1 }
         let defaults: GatewayMessage = .defaults(
             version: database.version, replay: context.settings.failover.replay.rawValue, node.clientAccess.defaultVariables)
-        return [.members(cluster: context.settings.cluster.name, members)] + (isAdmitting ? [defaults] : [])
+        let undone: WriterID? = context.directory.state.undonePromotion
+        let split: Split? = context.membership.list.split
+        let standing: GatewayMessage.Standing = GatewayMessage.Standing(
+            uuid: context.directory.state.uuid,
+            promotion: split.flatMap { $0.id == undone ? nil : GatewayMessage.Promotion(id: $0.id.serverID, atUnixMs: $0.beganAtUnixMs) },
+            undonePromotionID: undone?.serverID, removed: Set(context.membership.removedMembers.map(\.uuid)))
+        return [.members(cluster: context.settings.cluster.name, members), .standing(standing)] + (isAdmitting ? [defaults] : [])
     }
 
     private func send(_ common: GatewayMessage.Heartbeat, on link: Link, isAdmitting: Bool, nowMs: Int) {

@@ -13,14 +13,20 @@ import PeerTransport
 @LoopActor final class SplitResponder {
     /// Claims arrive several times per election timeout, so an older one is from a master that has gone.
     private static let claimLifetimeTimeouts: Int = 5
+    /// A forced master sends no claim while it restarts its database to outbid an epoch.
+    private static let exclusionMsMax: Int = 30_000
 
     private let party: SplitParty
+    private let onExclusionChanged: @LoopActor () -> Void
+    /// The forced promotion that this node is about to join. Its present side would only acknowledge writes that are then discarded.
+    private var prevailing: (id: WriterID, atMs: Int)? { didSet { if prevailing?.id != oldValue?.id { onExclusionChanged() } } }
     private var tenure: Tenure
     private var refusedClaim: (master: NodeID, atMs: Int)?
     private var droppingClaim: (master: NodeID, atMs: Int)?
 
-    init(_ party: SplitParty) {
+    init(_ party: SplitParty, onExclusionChanged: @escaping @LoopActor () -> Void) {
         self.party = party
+        self.onExclusionChanged = onExclusionChanged
         tenure = Tenure(electionTimeoutMs: party.elections.electionTimeoutMs)
     }
 
@@ -29,8 +35,14 @@ import PeerTransport
 
     /// Call this several times per election timeout.
     func tick() {
+        if let claim = prevailing, claim.id == context.membership.list.split?.id || EventLoop.nowMs() - claim.atMs > Self.exclusionMsMax { prevailing = nil }
         guard let master = party.master, master.takeover == nil, elections.hasMajorityContact else { return }
         tenure.served(in: master.epoch, nowMs: EventLoop.nowMs())
+    }
+
+    /// The error for clients' statements while this node knows that its side has been replaced.
+    var exclusionError: ReplyError? {
+        prevailing.map { ReplyError(.notReady, "node \($0.id.node) was promoted by force, and this node is about to join it; try again shortly") }
     }
 
     /// Set on a witness that a forced master no longer lists as one. Such a witness can't join that master.
@@ -69,6 +81,8 @@ import PeerTransport
         if context.membership.list.split?.id == split.id { return claim.epoch >= elections.epoch ? .join : .outbid }
         let node = ExcludedNode(epoch: elections.epoch, history: history, role: role(toward: id), electionTimeoutMs: elections.electionTimeoutMs)
         let verdict: SplitVerdict = node.decide(claim, split, list)
+        let isDecided: Bool = verdict == .outbid || verdict == .wait && split.isFinal && !context.splitSide.excludes(id)
+        prevailing = isDecided ? (split.id, EventLoop.nowMs()) : nil
         guard verdict == .join else { return verdict }
         let kept: Position? = node.hasWrites(missingFrom: claim, split) ? claim.history.resumePoint(for: history) ?? .start : nil
         guard party.giveWay(to: id, list: list, losingWritesAfter: kept) else { return .wait }

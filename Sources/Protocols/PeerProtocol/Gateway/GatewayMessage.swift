@@ -40,7 +40,44 @@ package enum GatewayMessage: Equatable, Sendable {
         }
     }
 
+    /// A node's place in its cluster's history. It precedes the node's heartbeats, except in release 0.3.0.
+    package struct Standing: Equatable, Sendable {
+        package var uuid: String
+        /// The last forced promotion in the past of the node's side.
+        package var promotion: Promotion?
+        /// The `Promotion.id` of the last forced promotion that the node has left, because it lost.
+        package var undonePromotionID: UInt32?
+        /// The UUIDs of the removed nodes.
+        package var removed: Set<String>
+
+        package init(uuid: String, promotion: Promotion? = nil, undonePromotionID: UInt32? = nil, removed: Set<String> = []) {
+            self.uuid = uuid
+            self.promotion = promotion
+            self.undonePromotionID = undonePromotionID
+            self.removed = removed
+        }
+    }
+
+    package struct Promotion: Equatable, Sendable {
+        package let id: UInt32
+        package let atUnixMs: Int
+
+        package init(id: UInt32, atUnixMs: Int) {
+            self.id = id
+            self.atUnixMs = atUnixMs
+        }
+
+        package var text: String { "\(id)@\(atUnixMs)" }
+
+        package init?(text: some StringProtocol) {
+            let words: [String] = text.split(separator: "@").map { String($0) }
+            guard words.count == 2, let id = UInt32(words[0]), let atUnixMs = Int(words[1]) else { return nil }
+            self.init(id: id, atUnixMs: atUnixMs)
+        }
+    }
+
     case report(Report)
+    case standing(Standing)
     case killed(request: Int, SessionKill.Outcome)
     case heartbeat(Heartbeat)
     /// The addresses of the members, by the UUIDs of their data directories.
@@ -58,6 +95,7 @@ package enum GatewayMessage: Equatable, Sendable {
     private var fields: [String] {
         switch self {
         case .report(let report): ["report", report.instance, report.name, report.version, Self.text(report.slot), "\(report.clientCount)"]
+        case .standing(let own): ["standing", own.uuid, own.promotion?.text ?? "", Self.text(own.undonePromotionID), own.removed.sorted().joined(separator: " ")]
         case .killed(let request, let outcome): ["killed", "\(request)", outcome.rawValue]
         case .heartbeat(let beat): ["heartbeat", "\(beat.epoch)", "\(beat.knowsMaster)", "\(beat.electionTimeoutMs)", Self.text(beat.slot)]
         case .members(let cluster, let members): ["members", cluster] + members.flatMap { [$0.key, $0.value.description] }
@@ -97,6 +135,9 @@ package enum GatewayMessage: Equatable, Sendable {
         case ("report", 6...):
             let count: Int = Int(UInt32(fields[5]) ?? 0)
             return .report(Report(instance: word(fields[1]), name: word(fields[2]), version: word(fields[3]), slot: slot(4), clientCount: count))
+        case ("standing", 5...):
+            let removed: Set<String> = Set(fields[4].split(separator: " ").map(String.init))
+            return .standing(Standing(uuid: fields[1], promotion: Promotion(text: fields[2]), undonePromotionID: UInt32(fields[3]), removed: removed))
         case ("killed", 3...): return Int(fields[1]).map { .killed(request: $0, SessionKill.Outcome(rawValue: fields[2]) ?? .unanswered) }
         case ("heartbeat", 5...):
             guard let epoch = UInt64(fields[1]), let timeoutMs = UInt32(fields[3]) else { return nil }

@@ -43,13 +43,20 @@ final class ForwardingExecutor: StatementExecutor, ForwardedConnectionOwner {
         let hasAccount: Bool = hasLogin
         let isOnGateway: Bool = scope.gatewayLogin != nil
         let client = inPlace(&scope.state) { ForwardingMachine.ClientSettings($0, hasAccount: hasAccount, isOnGateway: isOnGateway) }
-        perform(scope.state.forwarding.execute(execution, for: client))
+        perform(leaveReplacedMaster() + scope.state.forwarding.execute(execution, for: client))
+    }
+
+    /// A connection outlives the news of a successor if it had a request in flight, or until that successor serves.
+    private func leaveReplacedMaster() -> [ForwardingMachine.Action] {
+        guard connection != nil else { return [] }
+        let isReplaced: Bool = environment.node.masterAddress.map { $0 != dialedMasterAddress } ?? (environment.node.gateway?.isFormerMasterReplaced == true)
+        return isReplaced ? scope.state.forwarding.connectionLost(reason: "the master is another node now") : []
     }
 
     func sendStatelessRequest(_ step: ForwardingStep, done: @escaping (ExecutionOutcome) -> Void) {
         if isLoginLost { return done(.rejected(.loginConnectionLost)) }
         self.onOutcome = done
-        perform(scope.state.forwarding.sendStatelessRequest(step, hasAccount: hasLogin))
+        perform(leaveReplacedMaster() + scope.state.forwarding.sendStatelessRequest(step, hasAccount: hasLogin))
     }
 
     func logIn(done: @escaping (ExecutionOutcome) -> Void) {

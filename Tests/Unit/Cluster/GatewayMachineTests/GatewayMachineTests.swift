@@ -32,6 +32,65 @@ import Testing
         #expect(locator.master == nil && locator.noMasterReason.contains("db1:7001 does not answer"))
     }
 
+    private func standing(_ node: Int, forcedAt: Int? = nil, undone: UInt32? = nil, removed: Set<String> = []) -> GatewayMessage.Standing {
+        GatewayMessage.Standing(
+            uuid: "u\(node)", promotion: forcedAt.map { GatewayMessage.Promotion(id: UInt32($0), atUnixMs: $0) }, undonePromotionID: undone, removed: removed)
+    }
+
+    /// Returns a gateway that has followed this master, and has been restarted since.
+    private func restarted(after heartbeat: GatewayMessage.Heartbeat, _ standing: GatewayMessage.Standing) -> MasterLocator {
+        var locator = MasterLocator()
+        locator.received(heartbeat, standing, from: nodes[2])
+        #expect(locator.master == nodes[2] && MasterHistory(text: locator.history.text) == locator.history)
+        return MasterLocator(MasterHistory(text: locator.history.text))
+    }
+
+    @Test func `a replaced master stays replaced when its successor is out of reach`() {
+        var locator = restarted(after: beat(2, isMaster: true), standing(2))
+        locator.received(beat(1, isMaster: true), standing(0), from: nodes[0])
+        #expect(locator.master == nil && locator.noMasterReason.contains("db1:7001 claims to be master, but has not heard of the master of epoch 2"))
+        locator.received(beat(3, isMaster: true), standing(0), from: nodes[0])
+        #expect(locator.master == nodes[0] && !locator.isFormerMasterReplaced)
+        locator.received(beat(4), standing(1), from: nodes[1])
+        #expect(locator.master == nil && locator.isFormerMasterReplaced)
+    }
+
+    @Test func `a forced master prevails over any epoch of the other side until it has lost`() {
+        var locator = restarted(after: beat(7, isMaster: true), standing(2))
+        locator.received(beat(2, isMaster: true), standing(1, forcedAt: 100), from: nodes[1])
+        locator.received(beat(9, isMaster: true), standing(0), from: nodes[0])
+        #expect(locator.master == nodes[1])
+        locator.linkEnded(nodes[1], reason: "does not answer")
+        #expect(locator.master == nil && locator.noMasterReason.contains("excluded by a forced promotion"))
+        locator.received(beat(2), standing(2, forcedAt: 100), from: nodes[2])
+        locator.received(beat(2, knowsMaster: false), standing(1, undone: 100), from: nodes[1])
+        locator.received(beat(9, isMaster: true), standing(0), from: nodes[0])
+        #expect(locator.master == nodes[0])
+    }
+
+    @Test func `a removed node captures no gateway, and a new cluster does`() {
+        var locator = restarted(after: beat(2, isMaster: true), standing(2, removed: ["u0"]))
+        locator.received(beat(9, isMaster: true), standing(0, forcedAt: 100), from: nodes[0])
+        #expect(locator.master == nil)
+        locator.received(beat(1, isMaster: true), standing(8), members: ["u8"], from: nodes[1])
+        #expect(locator.master == nodes[1])
+        locator.received(beat(5, isMaster: true), standing(2), from: nodes[2])
+        #expect(locator.master == nodes[1])
+    }
+
+    @Test func `the first master to answer counts once the other members have had their chance`() {
+        var locator = MasterLocator()
+        for node in nodes { locator.dialed(node) }
+        locator.received(beat(9, isMaster: true), standing(0), from: nodes[0])
+        locator.linkEnded(nodes[1], reason: "is unreachable")
+        #expect(locator.master == nil)
+        var patient = locator
+        locator.received(beat(2, isMaster: true), standing(2, forcedAt: 100), from: nodes[2])
+        #expect(locator.master == nodes[2])
+        _ = patient.timePassed(milliseconds: 1500)
+        #expect(patient.master == nodes[0])
+    }
+
     @Test func `a gateway keeps its slot at a new master, and leaves nothing behind`() {
         var leases = GatewayLeases()
         #expect(leases.renew("new", keyID: "a1", wanted: nil, claimed: [7], start: 7, nowMs: 0) == 8)
@@ -50,12 +109,18 @@ import Testing
             .heartbeat(beat(4, isMaster: true)),
             .members(cluster: "ddb", ["u": nodes[0]]), .defaults(version: "10.11", replay: "all", ["sql_mode": ""]), .killed(request: 1, .foreign),
             .kill(request: 1, SessionKill(9, isQuery: true, by: "")), .kill(request: 1, SessionKill(9, isQuery: false, by: nil)), .renewedKey("k"),
-            .revoked,
+            .revoked, .standing(standing(1)), .standing(standing(1, forcedAt: 5, undone: 3, removed: ["a", "b"])),
         ]
         for message in messages {
             var bytes: [UInt8] = []
             message.encode(into: &bytes)
             #expect(bytes[4...].withUnsafeBytes { GatewayMessage($0) } == message)
         }
+    }
+}
+
+extension MasterLocator {
+    fileprivate mutating func received(_ heartbeat: Heartbeat, _ standing: GatewayMessage.Standing? = nil, from address: NodeAddress) {
+        received(heartbeat, standing, members: ["u0", "u1", "u2"], from: address)
     }
 }

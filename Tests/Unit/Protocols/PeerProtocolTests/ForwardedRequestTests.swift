@@ -14,6 +14,7 @@ import Testing
             .bulk, payload: [0, 1, 2], long: [.init(parameter: 3, bytes: [9, 10])], database: Array("shop".utf8), cursor: 4)
         var options = RunOptions(pinnedValues: PinnedValues(unixTimeMicroseconds: 1, randomSeed: 2, insertID: 3), isRepetition: true)
         (options.commitID, options.followsSlaveRead, options.missingCounts) = (automaticID, true, .all)
+        options.pinnedValues?.term = MasterTerm(rawValue: 1 << 40 | 9)
         let identity = ForwardedIdentity(
             id: SessionID(node: try #require(NodeID(rawValue: 2)), number: 5), isBoundToMaster: true, lastInsertID: .max, level: .current,
             mayHaveLostSequenceValues: true)
@@ -22,7 +23,7 @@ import Testing
             .statement(sql, .execution(values)), .statement([], .fetch(StatementCursor(statement: 1, rows: 2))),
             .loginOptions(LoginOptions(countsFoundRows: true, sendsFiles: true, collation: "latin1_bin"), isDriver: true), .login([1, 2]),
             .identity(identity), .consistency(.linearizable), .transactionID(id), .commitID(automaticID), .outcome(id), .closeCursor(7),
-            .runOptions(options), .runOptions(RunOptions(outcomeID: automaticID)), .filePart([]), .interruption,
+            .runOptions(options), .runOptions(RunOptions(outcomeID: automaticID)), .filePart([]), .interruption, .checkNames(["a", "b c"]),
             .statement(Array(repeating: 0x20, count: Packet.payloadBytesMax - 1), .text),
         ]
     }
