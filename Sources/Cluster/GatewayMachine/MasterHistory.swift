@@ -1,4 +1,4 @@
-package import PeerProtocol
+import PeerProtocol
 
 /// The latest master that a gateway has heard of. The gateway follows no earlier one, even after its own restart.
 ///

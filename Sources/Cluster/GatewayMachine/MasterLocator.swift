@@ -50,7 +50,8 @@ package struct MasterLocator {
     package mutating func received(_ heartbeat: Heartbeat, _ standing: GatewayMessage.Standing?, members: Set<String>, from address: NodeAddress) {
         if reachableCount == 0 { survey = ([], 0) }
         survey?.answered.insert(address)
-        links[address] = Link(heartbeat: heartbeat, statement: standing.map { MasterHistory.Statement(standing: $0, heartbeat: heartbeat, members: members) })
+        links[address] = Link(
+            heartbeat: heartbeat, statement: standing.map { MasterHistory.Statement(standing: $0, heartbeat: heartbeat, members: members) })
         failures[address] = nil
         if heartbeat.slot != nil { isRevoked = false }
         chooseMaster()
@@ -77,9 +78,13 @@ package struct MasterLocator {
     /// A deposed master may not know of its successor yet, so its claim does not count once any node does.
     private mutating func chooseMaster() {
         for node in links.values.compactMap(\.statement) { history.record(node, isFollowed: false) }
-        if let survey, survey.elapsedMs < Self.surveyMsMax, !survey.answered.isSuperset(of: Set(links.keys).union(failures.keys)) { return master = nil }
+        if let survey, survey.elapsedMs < Self.surveyMsMax, !survey.answered.isSuperset(of: Set(links.keys).union(failures.keys)) {
+            return master = nil
+        }
         survey = nil
-        var informed: [NodeAddress: Link] = links.filter { $0.value.heartbeat?.knowsMaster == true && $0.value.statement.flatMap(history.objection) == nil }
+        var informed: [NodeAddress: Link] = links.filter {
+            $0.value.heartbeat?.knowsMaster == true && $0.value.statement.flatMap(history.objection) == nil
+        }
         let known: [NodeAddress: Link] = informed.filter { $0.value.statement.map(history.concerns) ?? true }
         if !known.isEmpty { informed = known }
         let epoch: UInt64? = informed.values.compactMap { $0.heartbeat?.epoch }.max()
@@ -102,7 +107,8 @@ package struct MasterLocator {
             ? "this gateway reaches no node"
             : !replaced.isEmpty
                 ? "this gateway does not reach the latest master"
-                : links.values.contains { $0.heartbeat?.knowsMaster == true } ? "no master has admitted this gateway" : "the cluster has no master now"
+                : links.values.contains { $0.heartbeat?.knowsMaster == true }
+                    ? "no master has admitted this gateway" : "the cluster has no master now"
         let listed: [String] = replaced.sorted() + failures.map { "\($0.key) \($0.value)" }.sorted()
         return ([summary] + listed.prefix(Self.listedFailuresMax)).joined(separator: "; ")
     }

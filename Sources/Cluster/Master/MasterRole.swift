@@ -76,6 +76,7 @@ import SystemIO
         commitGate.onCommitPositionMoved = { [weak self] in self?.commitLimitMoved() }
         commitGate.onWatermarkMoved = { [weak self] in self?.takeover?.watermarkMoved() }
         membershipDriver.connectedNodes = { [unowned self] in Set(slaves.filter(\.isReceiving).compactMap { $0.member?.id }) }
+        membershipDriver.isWritable = { [unowned self] in takeover == nil }
         membershipDriver.onListChanged = { [weak self] in self?.membersChanged() }
         readIndexRounds.acknowledgedPosition = { [unowned self] in max(commitGate.commitPosition, context.appliedPosition.value) }
         readIndexRounds.newestConfirmedRound = { [unowned self] in newestConfirmedRound }
@@ -262,6 +263,15 @@ import SystemIO
         membershipDriver.whenListCommitted { done($0 ? .success(found) : .failure(MembershipDriver.uncommittedRemovalError(id))) }
     }
 
+    /// Gives or takes a vote. Calls `done` when any future master will have the change.
+    package func setVote(of id: NodeID, to votes: Bool, _ done: @escaping @LoopActor (ReplyError?) -> Void) throws(ReplyError) {
+        let hadVote: Bool = membershipDriver.configuration.dataVoters.contains(id)
+        try membershipDriver.setVote(of: id, to: votes)
+        if hadVote, !votes { context.log.logAndAudit("a node has given up its vote", ["node": "\(id)"]) }
+        let message: String = "this master has changed the vote of node \(id), but too few nodes have that on disk yet; check .status"
+        membershipDriver.whenListCommitted { done($0 ? nil : ReplyError(.noQuorum, message)) }
+    }
+
     /// Lets a node that a forced promotion excluded connect, now that it has joined this side.
     package func endExclusion(of id: NodeID) { membershipDriver.endExclusion(of: id) }
 
@@ -318,7 +328,10 @@ import SystemIO
         profile.verification = delegate.verificationText
         profile.configurationFingerprint = context.configurationFingerprint
         for slave in slaves { slave.sendUpdate(profile) }
+        membershipDriver.reviewAcks()
         reviewVotes()
+        // A change of the member list that cannot be stored ends the role.
+        guard !isStopped else { return }
         sendHeartbeats()
         checkAbsentMembers()
         delegate.snapshots.tick()
@@ -329,6 +342,10 @@ import SystemIO
 
     private func reviewVotes() {
         for slave in slaves where slave.wantsVote == false { if let id = slave.member?.id { membershipDriver.demoteVoter(id) } }
+        for id in membershipDriver.configuration.policy.nonVoters where context.clusterConfiguration[NodeEntry.votes.key(of: id)] == "false" {
+            // The slave's own file overrides the operator's command.
+            if slaves.contains(where: { $0.member?.id == id && $0.wantsVote == true }) { try? membershipDriver.setVote(of: id, to: true) }
+        }
         let responsive: [SenderDriver] = slaves.filter { $0.lastSeenMs(nowMs: EventLoop.nowMs()) <= context.settings.failover.electionTimeoutMs }
         let candidates: [NodeID] = responsive.filter { $0.hasMatchingLog && $0.wantsVote != false }.compactMap { $0.member?.id }
         if membershipDriver.countsAbandonedLearner(candidates: Set(candidates)) { configureGate() }
@@ -385,7 +402,7 @@ import SystemIO
         if commitGate.isQuorumLost { checkQuorumReachable() }
         commitGate.recordAck(by: id, to: slave.lastAck.received)
         guard membershipDriver.configuration.member(id)?.kind == .learner else { return shipping.pacer.recordAck(by: id, to: slave.lastAck.received) }
-        guard slave.wantsVote == true else { return }
+        guard slave.wantsVote == true, !membershipDriver.configuration.policy.nonVoters.contains(id) else { return }
         let verdict: CatchUpRounds.Verdict = slave.catchUpRounds.recordAck(
             received: slave.lastAck.received, committed: max(commitGate.quorumWatermark, advertisedPosition), nowMs: EventLoop.nowMs(),
             limitMs: context.settings.failover.electionTimeoutMs)

@@ -23,6 +23,8 @@ package import SystemIO
     package let beganMs = EventLoop.nowMs()
     /// Returns the nodes that currently follow this master.
     package var connectedNodes: @LoopActor () -> Set<NodeID> = { [] }
+    /// Returns whether the takeover, if there was one, is complete.
+    package var isWritable: @LoopActor () -> Bool = { false }
     package var onListChanged: (@LoopActor () -> Void)?
 
     /// The reason a membership change was not made.
@@ -92,7 +94,8 @@ package import SystemIO
 
     private var currentFacts: MemberChanges.ClusterView {
         MemberChanges.ClusterView(
-            rules: context.electionRules, quorum: commitGate.quorumTracker, logEnd: commitGate.localDurablePosition, present: connectedNodes())
+            rules: context.electionRules, quorum: commitGate.quorumTracker, logEnd: commitGate.localDurablePosition, present: connectedNodes(),
+            isServing: delegate.notReady == nil && isWritable())
     }
 
     /// Makes a membership change and stores it. If storing fails, the change is not made.
@@ -130,6 +133,32 @@ package import SystemIO
         } catch {
             throw ReplyError(.notReady, "the list of members can't be changed yet (\(error.explanation)), so nothing was changed; try again shortly")
         }
+    }
+
+    /// Gives or takes a vote at an operator's request. After an error, nothing has changed.
+    func setVote(of id: NodeID, to votes: Bool) throws(ReplyError) {
+        let remaining: Int = configuration.dataVoters.count { $0 != id }
+        if !votes, configuration.member(id)?.kind == .voter, context.electionRules.requiredCopies(configuration, voters: remaining) > remaining,
+            remaining > 0
+        {
+            throw ReplyError(.badRequest, "replication.acks needs the vote of node \(id), so all writes would stop; lower it first")
+        }
+        do throws(Problem) {
+            try applyChange { changes, facts throws(MembershipRefusal) in ((), try changes.setVote(of: id, to: votes, facts)) }
+        } catch .refused(.unknownNode) {
+            throw ReplyError(.unknownNode, "node \(id) is not a slave of this master; .nodes lists the slaves")
+        } catch {
+            throw ReplyError(.notReady, "the vote of node \(id) can't be changed now (\(error.explanation)), so nothing was changed")
+        }
+    }
+
+    /// Moves the member list toward this node's `replication.acks`. Call this with each heartbeat.
+    func reviewAcks() {
+        let before: [CommitAcks] = configuration.policy.acks
+        guard before != [context.electionRules.ownAcks] else { return }
+        try? applyChange { changes, facts throws(MembershipRefusal) in ((), try changes.reviewAcks(facts)) }
+        guard before.count > 1, configuration.policy.acks.count == 1 else { return }
+        context.log.logAndAudit("another value of replication.acks is in force", ["acks": configuration.policy.acks[0].word])
     }
 
     /// A failure is not final, because the node repeats its answer to the next claim.
@@ -208,7 +237,8 @@ package import SystemIO
 
     /// The number of nodes that must hold a write in a cluster without a witness.
     package var requiredCopies: Int {
-        memberChanges?.requiredCopies(context.electionRules) ?? context.electionRules.requiredCopies(max(1, configuration.dataVoters.count))
+        memberChanges?.requiredCopies(context.electionRules)
+            ?? context.electionRules.requiredCopies(configuration, voters: max(1, configuration.dataVoters.count))
     }
 
     /// Records that no node can win an election under an earlier member list.

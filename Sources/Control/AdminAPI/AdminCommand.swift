@@ -15,6 +15,8 @@ package enum AdminCommand: Equatable, Sendable {
     /// Compares every node's data with the master's.
     case verify(VerifyScope)
     case remove(NodeID)
+    /// Takes a slave's vote, or lets it vote once it has caught up.
+    case setVote(NodeID, Bool)
     /// Replaces this slave's database with a snapshot.
     case rebuild
     /// Makes this node master. With `force`, it does so even if acknowledged writes may be lost.
@@ -71,7 +73,7 @@ package enum AdminCommand: Equatable, Sendable {
         case .importing(let action, let message): ".import \(action.rawValue) \(message)"
         case .config(let action, let message): ".config \(action.rawValue) \(message)"
         case .rotate(let action, let message): ".rotate \(action.rawValue) \(message)"
-        case .remove, .rebuild, .promote, .promoteAfterSiteLoss, .switchover, .pause, .resume, .acknowledge, .reload, .restart, .shutdown,
+        case .remove, .setVote, .rebuild, .promote, .promoteAfterSiteLoss, .switchover, .pause, .resume, .acknowledge, .reload, .restart, .shutdown,
             .revokeToken, .revokeGatewayKey:
             auditText.map { "." + $0 }
         case .nodes, .events, .digests, .sessions, .verify, .overview, .history, .createToken, .createGatewayToken, .redeemToken, .relayed: nil
@@ -92,6 +94,7 @@ package enum AdminCommand: Equatable, Sendable {
         case .relayed(let id, let command): command.auditText.map { "on \(id): \($0)" }
         case .verify(let scope): "verify \(scope.displayName)"
         case .remove(let id): "remove \(id)"
+        case .setVote(let id, let votes): "vote \(id) \(votes ? "on" : "off")"
         case .rebuild: "rebuild"
         case .promote(let force): force ? "promote force" : "promote"
         case .promoteAfterSiteLoss: "promote site-lost"
@@ -116,7 +119,7 @@ package enum AdminCommand: Equatable, Sendable {
         case .verify, .promote, .promoteAfterSiteLoss, .rebuild, .pause, .resume, .digests, .sessions, .settings, .importing, .backup,
             .revokeGatewayKey:
             true
-        case .status, .nodes, .events, .remove, .switchover, .acknowledge, .reload, .restart, .shutdown, .config, .rotate: false
+        case .status, .nodes, .events, .remove, .setVote, .switchover, .acknowledge, .reload, .restart, .shutdown, .config, .rotate: false
         case .overview, .history, .inspect, .reach, .createToken, .createGatewayToken, .listTokens, .revokeToken, .redeemToken, .relayed: false
         }
     }

@@ -29,7 +29,9 @@ package final class ClusterClient {
             return try connection.request(line, timeoutMs: timeoutMs)
         } catch {
             if case .unreachable = error { connection = nil }
-            throw failure(error)
+            var failure: CommandFailure = failure(error)
+            if case .refused(let code, _) = error { failure.refusal = code }
+            throw failure
         }
     }
 

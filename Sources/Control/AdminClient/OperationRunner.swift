@@ -173,12 +173,28 @@ package struct OperationRunner {
             guard followsPromotion else { throw CommandFailure(message) }
             return terminal.warn(message)
         }
+        try changeVoteInMemberList(of: id, to: votes)
+        // The node's own default and a master of release 0.3.0 follow this entry.
         try writer.store(.set(changes: changes), terminal)
         guard writer.reports[id] != nil else { return }
         try client.wait(for: "the vote of node \(id)", seconds: timeoutSeconds, terminal) {
             let now: ClusterOverview? = try? client.overview()
             guard now?.member(id)?.votes != votes else { return nil }
             return client.obstacle(of: id, in: now) ?? "the master has yet to change its list of members"
+        }
+    }
+
+    private func changeVoteInMemberList(of id: Int, to votes: Bool) throws(CommandFailure) {
+        try client.wait(for: "the vote of node \(id)", seconds: timeoutSeconds, terminal) { () throws(CommandFailure) in
+            let cluster: ClusterOverview = try client.overview()
+            guard let master = cluster.master else { return "the cluster has no master" }
+            // Only a master and a relaying node that both know the command report the policy.
+            guard cluster.acks != nil else { return nil }
+            do throws(CommandFailure) { try client.run(.setVote(nodeID(id), votes), on: master.id) } catch {
+                guard error.refusal == .notReady else { throw error }
+                return error.message
+            }
+            return nil
         }
     }
 

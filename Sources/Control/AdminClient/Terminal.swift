@@ -1,3 +1,4 @@
+package import ClusterModel
 import Console
 import Glibc
 import SystemIO
@@ -9,6 +10,8 @@ package struct CommandFailure: Error {
 
     package let message: String
     package let code: Code
+    /// The error with which a node has refused the command, if that is the cause.
+    package var refusal: ProtocolErrorCode?
 
     package init(_ message: String, _ code: Code = .failed) {
         self.message = message

@@ -103,7 +103,8 @@ package struct AdminGateway {
             .relayed:
             Privilege.operateCluster.check(client, done: done)
         case .verify(let scope): Privilege.read(scope).check(client, done: done)
-        case .events, .digests, .sessions, .settings, .remove, .rebuild, .promote, .promoteAfterSiteLoss, .switchover, .pause, .resume, .reload,
+        case .events, .digests, .sessions, .settings, .remove, .setVote, .rebuild, .promote, .promoteAfterSiteLoss, .switchover, .pause, .resume,
+            .reload,
             .restart, .shutdown, .rotate:
             Privilege.operateCluster.check(client, done: done)
         }

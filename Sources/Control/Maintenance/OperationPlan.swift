@@ -60,9 +60,6 @@ package struct OperationPlan: Equatable, Sendable {
         package let reason: String
     }
 
-    private static let tooFewVotersWarning: String =
-        "Fewer than three voters remain, so there is no automatic failover until another node joins."
-
     package private(set) var steps: [Step] = []
     package private(set) var warnings: [String] = []
 
@@ -139,8 +136,7 @@ package struct OperationPlan: Equatable, Sendable {
             throw Refusal(reason: "node \(node.id) is the master, which always votes; run ddbnode switchover first")
         }
         steps = [.setVote(node.id, votes)]
-        guard !votes, node.votes else { return }
-        warnings = cluster.members.count(where: \.votes) <= 3 ? [Self.tooFewVotersWarning] : []
+        if !votes { warnings = cluster.warnings(withoutVoteOf: node) }
     }
 
     /// The survivors get the votes. If they are enough for elections, the lost nodes return without a vote.
@@ -174,6 +170,7 @@ package struct OperationPlan: Equatable, Sendable {
         warnings = [
             "Acknowledged writes that node \(node.id) has not received are lost. It has applied \(node.applied?.description ?? "nothing").",
             "Continue only if the unreachable nodes are down. If they still run, the cluster has two masters until they meet again.",
+            "Commits can be asynchronous until other nodes have joined node \(node.id) and vote again.",
         ]
     }
 
@@ -184,9 +181,7 @@ package struct OperationPlan: Equatable, Sendable {
             warnings.append(
                 "Node \(node.id) at \(node.address) still runs. It will refuse all statements; stop it afterwards.")
         }
-        if node.votes, cluster.members.count(where: \.votes) <= 3 {
-            warnings.append(Self.tooFewVotersWarning)
-        }
+        warnings += cluster.warnings(withoutVoteOf: node)
     }
 
     private mutating func planRebuild(of node: ClusterOverview.Member, _ cluster: ClusterOverview) throws(Refusal) {
@@ -286,6 +281,24 @@ extension ClusterOverview {
             )
         }
         return .switchover(from: master.id, to: target)
+    }
+
+    fileprivate func warnings(withoutVoteOf node: Member) -> [String] {
+        guard node.votes else { return [] }
+        let voters: Int = members.count(where: \.votes) - 1
+        let copies: Int = (acks ?? .automatic).requiredCopies(voters: voters)
+        let isSynchronous: Bool = requiredCopies ?? 2 > 1 || node.isWitness
+        var warnings: [String] = []
+        if voters < 3 {
+            warnings.append(
+                "Fewer than three voters remain, so there is no automatic failover until another node joins.")
+        }
+        if copies == 1, isSynchronous {
+            warnings.append(
+                "Commits become asynchronous: they wait for no slave, so the loss of the master can lose acknowledged writes."
+            )
+        }
+        return warnings
     }
 
     fileprivate func quorumWarnings(_ node: Member) -> [String] {

@@ -15,6 +15,7 @@ import TLS
 struct PeerDiscovery {
     private static let roundPauseMs: Int = 300
     private static let statusField: String = "bootstrap"
+    private static let noVoteWord: Substring = "no-vote"
 
     let settings: NodeSettings
     let own: NodeAddress
@@ -30,13 +31,15 @@ struct PeerDiscovery {
     /// Blocks until a cluster exists or this node must found it. Returns the peer to join through, or nil for the
     /// founder.
     func run() throws(SystemError) -> NodeAddress? {
+        let vote: String = settings.failover.votes ? "" : " " + Self.noVoteWord
         let reply =
-            "ROWS name\tvalue\ncluster\t\(settings.cluster.name)\n\(Self.statusField)\t\(listDigest) \(UInt64.random(in: 0 ... .max))\n\\. rows=2\n"
+            "ROWS name\tvalue\ncluster\t\(settings.cluster.name)\n\(Self.statusField)\t\(listDigest) \(UInt64.random(in: 0 ... .max))\(vote)\n\\. rows=2\n"
         let responder = try StatusResponder(
             at: listen, secret: settings.cluster.secret?.bytes, reply: Array(reply.utf8))
         defer { responder.stop() }
-        let others = settings.peers.filter { $0 != own }
-        var machine = PeerBootstrap(isFounder: sortedPeers.first == own.description)
+        let others = settings.peers.filter { $0 != own }.sorted { $0.description < $1.description }
+        var machine = PeerBootstrap(
+            earlierPeerCount: others.count { $0.description < own.description }, votes: settings.failover.votes)
         var reported = ""
         while true {
             let answers = others.map(ask)
@@ -71,7 +74,11 @@ struct PeerDiscovery {
             guard words.count >= 2, words[0] == listDigest, let process = UInt64(words[1]) else {
                 return (.undecided, "it has another list of peers")
             }
-            return (.empty(process: process), "it is empty")
+            let votes: Bool = words.last != Self.noVoteWord
+            return (
+                .empty(process: process, votes: votes),
+                votes ? "it is empty" : "it is empty, and founds no cluster because failover.votes is false"
+            )
         }
         guard status["first_start"] == nil else { return (.undecided, "it runs the first-start scripts") }
         return status["members"] ?? "-" == "-" ? (.undecided, "it is starting") : (.member, "it is a member")

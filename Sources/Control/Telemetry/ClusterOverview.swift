@@ -85,6 +85,8 @@ package struct ClusterOverview: Equatable, Sendable {
     package var gateways: [GatewayStatus] = []
     package var hasAutomaticFailover: Bool = false
     package var requiredCopies: Int?
+    /// The member list's `replication.acks`. It is nil if the master or the node that answered has a release before 0.4.0.
+    package var acks: CommitAcks?
     package var preferredSite: String?
     package var settingsNotes: [SettingsNote] = []
 
@@ -116,7 +118,7 @@ package struct ClusterOverview: Equatable, Sendable {
             ("cluster", .text(name)), ("health", .text(healthName)), ("verdict", .text(verdict)), ("master", .number(master?.id)),
             ("failures_tolerated", .number(failuresTolerated)), ("failover_paused", .boolean(isFailoverPaused)), ("reported_by", .number(reportedBy)),
             ("automatic_failover", .boolean(hasAutomaticFailover)), ("required_copies", .number(requiredCopies)),
-            ("preferred_site", .text(preferredSite)),
+            ("preferred_site", .text(preferredSite)), ("acks", .text(acks?.word)),
         ]
     }
 
@@ -153,6 +155,7 @@ package struct ClusterOverview: Equatable, Sendable {
         isFailoverPaused = own["failover_paused"] == "true"
         hasAutomaticFailover = own["automatic_failover"] == "true"
         requiredCopies = own["required_copies"].flatMap { Int($0) }
+        acks = own["acks"].flatMap { CommitAcks(word: $0) }
         preferredSite = own["preferred_site"]
         settingsNotes = rows.filter { $0.count == 3 }.compactMap { row in
             row[1].flatMap(SettingsNote.Kind.init).map { SettingsNote(kind: $0, message: row[2] ?? "") }

@@ -114,6 +114,7 @@ package struct ClusterSummary: Sendable {
 
         overview.hasAutomaticFailover = masterReport?.hasAutomaticFailover ?? false
         overview.requiredCopies = masterReport?.requiredCopies
+        overview.acks = configuration.policy.acks.last
         overview.preferredSite = sites.preferredSite
         overview.settingsNotes = SettingsSummary.notes(reports)
         return overview

@@ -20,7 +20,7 @@ package import Telemetry
     package let directory: NodeDirectory
     /// The address at which clients and other nodes reach this node.
     package let advertisedAddress: String
-    package var membership: Membership
+    package var membership: Membership { didSet { if membership.configuration.policy != oldValue.configuration.policy { summarizeConfiguration() } } }
     package let encryption: Encryption
     package let database: LocalDatabase
     package let replicationLog: ReplicationLog
@@ -59,7 +59,8 @@ package import Telemetry
         configurationFingerprint = Digests.hex(Array(Digests.sha256(Array(clusterConfiguration.text.utf8)).prefix(12)))
         sites = SiteMap(
             Dictionary(values.compactMap { key, site in NodeEntry.site.node(in: key).map { ($0, site) } }) { first, _ in first },
-            defaultSite: NodeSettings.defaultSite, nonVoters: Set(values.keys.compactMap(NodeEntry.nonVoter.node(in:))),
+            defaultSite: NodeSettings.defaultSite,
+            nonVoters: membership.configuration.policy.nonVoters.union(values.keys.compactMap(NodeEntry.nonVoter.node(in:))),
             preferredSite: settings.failover.preferredSite)
     }
 
@@ -106,10 +107,9 @@ package import Telemetry
     package var clusterMayElect: Bool { electionRules(isAutomatic: true).allowsElections(membership.configuration) }
 
     private func electionRules(isAutomatic: Bool) -> ElectionRules {
-        let acks = settings.replication.acks
-        return ElectionRules(
+        ElectionRules(
             isAutomatic: isAutomatic && settings.database.mode == .private, mayLoseWrites: settings.failover.mayLoseWrites,
-            copies: { acks.requiredCopies(voters: $0) })
+            acks: settings.replication.acks)
     }
 
     package var splitSide: SplitSide { SplitSide(own: id, list: membership.list, undone: directory.state.undonePromotion) }

@@ -89,7 +89,8 @@ import Telemetry
         facts.hasServedClients = supervisor.hasServedClients
         facts.writeRefusal = roles.current.activeRole?.writeRefusal ?? node.importKeeper.writeRefusal
         facts.formerMasterHeardMs = elections.formerLeaderHeardMs
-        facts.dataRefusal = context.isWitness ? .witnessRefusal(master: roles.masterDescription) : membership.removalError ?? node.splitResponder.exclusionError
+        facts.dataRefusal =
+            context.isWitness ? .witnessRefusal(master: roles.masterDescription) : membership.removalError ?? node.splitResponder.exclusionError
         facts.delaysWrites = roles.isSwitchingOver || node.splitClaimant.delaysWrites
         facts.isStopping = context.isStopping
         facts.isDatabaseUp = context.database.isUp
@@ -158,7 +159,7 @@ import Telemetry
             return "manual: of two voting nodes neither can know whether the other is dead or cut off, so none takes over by itself; "
                 + "add a third node or a witness, or run .promote"
         }
-        return "manual: with replication.acks for \(settings.replication.acks.requiredCopies(voters: holders)) of \(holders) nodes an elected master "
+        return "manual: with replication.acks for \(context.electionRules.guaranteedCopies(configuration)) of \(holders) nodes an elected master "
             + "may lack acknowledged writes; raise it, or set failover.mayLoseWrites"
     }
 
@@ -204,6 +205,8 @@ import Telemetry
         let rest: [String?] = [
             isFirstStartPending ? "The first-start scripts have not finished." : nil, diskWarning,
             isFailoverPaused ? "Automatic failover is paused: run .resume." : nil,
+            roles.isMaster && !settings.failover.votes
+                ? "This node is master and votes, although its failover.votes is false: run ddbnode switchover, or let it vote." : nil,
         ]
         let drift: [String?] = supervisor.driftMonitor.healthProblems
         return (cluster + drift + services + supervisor.healthProblems + rest).compactMap { $0 }

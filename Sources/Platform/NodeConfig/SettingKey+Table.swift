@@ -211,8 +211,9 @@ extension SettingKey {
 
     private static let replicationKeys = [
         SettingKey(
-            "replication.acks", \.replication.acks, .acks, fallback: "\"majority\" with three or more nodes, otherwise 0",
-            "The number of slaves that must store a commit on disk before it is visible and acknowledged. `\"majority\"` counts the master too."),
+            "replication.acks", \.replication.acks, .acks, reloadable: true, fallback: "\"majority\" with three or more voters, otherwise 0",
+            "The number of slaves that must store a commit on disk before it is visible and acknowledged. `\"majority\"` counts the master too. "
+                + "The master's value applies to the whole cluster."),
         SettingKey(
             "replication.ackTimeoutMs", \.replication.ackTimeoutMs, .integer(100...600_000), reloadable: true,
             "How long a client waits for the quorum before it receives `NO-QUORUM`. The commit itself keeps waiting."),

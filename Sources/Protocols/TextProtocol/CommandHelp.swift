@@ -29,6 +29,7 @@ package struct CommandHelp: Equatable, Sendable {
         CommandHelp(".id <id>", "Gives the next statement's transaction an ID, which makes a retry idempotent."),
         CommandHelp(".outcome <id>", "Shows the outcome of the transaction with this ID."),
         CommandHelp(".remove <node>", "Permanently removes the node with this ID from the cluster."),
+        CommandHelp(".vote <node> on|off", "Takes the vote from a slave at once, or withdraws that choice. Prefer ddbnode vote."),
         CommandHelp(".switchover [<node>]", "Makes the given node, or the most advanced one, master without losing writes."),
         CommandHelp(
             ".promote [force|site-lost]", "Makes this node master after the master has failed; only force and site-lost can lose acknowledged writes."

@@ -30,6 +30,7 @@ enum DotCommandLine: Equatable {
         case ".consistency": words.next().flatMap { ReadConsistency(rawValue: $0) }.flatMap { words.commandIfAtEnd(.consistency($0)) }
         case ".max-staleness": parseMaxStaleness(&words)
         case ".remove": words.next().flatMap { $0.isDecimal ? NodeID($0) : nil }.flatMap { words.commandIfAtEnd(.admin(.remove($0))) }
+        case ".vote": parseVote(&words)
         case ".promote": parsePromote(&words)
         case ".rebuild": words.commandIfAtEnd(.admin(.rebuild))
         case ".switchover": parseSwitchover(&words)
@@ -76,6 +77,13 @@ enum DotCommandLine: Equatable {
         guard let text = words.next() else { return .command(.wait(position, milliseconds: nil)) }
         guard text.isDecimal, let milliseconds = UInt64(text) else { return nil }
         return words.commandIfAtEnd(.wait(position, milliseconds: milliseconds))
+    }
+
+    private static func parseVote(_ words: inout ArgumentScanner) -> DotCommandLine? {
+        guard let id = words.next().flatMap({ $0.isDecimal ? NodeID($0) : nil }), let word = words.next(), word == "on" || word == "off" else {
+            return nil
+        }
+        return words.commandIfAtEnd(.admin(.setVote(id, word == "on")))
     }
 
     private static func parsePromote(_ words: inout ArgumentScanner) -> DotCommandLine? {

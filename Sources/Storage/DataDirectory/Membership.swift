@@ -5,7 +5,7 @@ package import SystemIO
 
 /// The member list on this node's disk.
 ///
-/// The file starts with the line `stamp epoch.version`, followed by the `Split` of a forced promotion, and by `.forced` while it excludes a
+/// The file starts with the line `stamp epoch.version`, followed by the `QuorumPolicy`, by the `Split` of a forced promotion, and by `.forced` while it excludes a
 /// member. Each node has a line `uuid id address kind`. A node of kind `removed` is never admitted again. The file is replaced
 /// atomically. The same text is sent to the other nodes.
 package struct Membership: Sendable {
@@ -76,6 +76,7 @@ package struct Membership: Sendable {
         var removed: [MemberList.RemovedMember] = []
         var isForced = false
         var split: Split?
+        var policy: QuorumPolicy = QuorumPolicy()
         for line in text.split(separator: "\n") {
 
             let words = line.split(separator: " ").map(String.init)
@@ -83,6 +84,8 @@ package struct Membership: Sendable {
                 isForced = words[1].hasSuffix(forcedSuffix)
                 guard let found = ConfigurationStamp(text: isForced ? words[1].dropLast(forcedSuffix.count) : words[1][...]) else { return nil }
                 stamp = found
+                guard let stated = QuorumPolicy(words: words[1].split(separator: ".")) else { return nil }
+                policy = stated
                 if let text = words[1].split(separator: ".").first(where: { $0.hasPrefix("split") }) {
                     guard let parsed = Split(text: text) else { return nil }
                     split = parsed
@@ -98,13 +101,15 @@ package struct Membership: Sendable {
                 members.append(Member(id: id, uuid: words[0], address: address, kind: kind))
             }
         }
-        return MemberList(Configuration(stamp: stamp, members: members), removed: removed, isForced: isForced, split: split)
+        return MemberList(Configuration(stamp: stamp, members: members, policy: policy), removed: removed, isForced: isForced, split: split)
     }
 
     package static func text(_ list: MemberList) -> String {
         let members = list.configuration.members.map { "\($0.uuid) \($0.id) \($0.address) \($0.kind.nameInFile)\n" }
         let gone = list.removedMembers.map { "\($0.uuid) \($0.id) \($0.address) removed\n" }
-        let suffix: String = (list.split.map { "." + $0.text } ?? "") + (list.isFromForcedPromotion ? forcedSuffix : "")
+        let suffix: String =
+            (list.configuration.policy.words + (list.split.map { [$0.text] } ?? [])).map { "." + $0 }.joined()
+            + (list.isFromForcedPromotion ? forcedSuffix : "")
         return "stamp \(list.configuration.stamp)\(suffix)\n" + (members + gone).joined()
     }
 
@@ -138,7 +143,10 @@ package struct Membership: Sendable {
             guard let list = Self.parse(text) else { throw .unreadable }
             let replacesForced =
                 isFromMaster && self.list.isFromForcedPromotion && (!list.isFromForcedPromotion || list.split?.id != self.list.split?.id)
-            guard replacesForced || list.configuration.stamp > configuration.stamp else { return .ignored }
+            // A node of release 0.3.0 stores and passes on a list without its policy.
+            let addsPolicy: Bool =
+                list.configuration.stamp == configuration.stamp && configuration.policy.words.isEmpty && !list.configuration.policy.words.isEmpty
+            guard replacesForced || addsPolicy || list.configuration.stamp > configuration.stamp else { return .ignored }
             if let fault = list.validationError(for: own) { throw .fault(fault) }
             return .newer(list)
         } catch {

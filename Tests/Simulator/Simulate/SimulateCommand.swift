@@ -73,7 +73,7 @@ struct SimulateCommand {
             "\(failed) failed; \(sum.events) events, \(sum.elections) elections, \(sum.acknowledged) writes and \(sum.reads) reads answered,"
                 + " \(sum.crashes) crashes, \(sum.losses) losses on disk, \(sum.configurations) lists of members,"
                 + " \(sum.forcedSideWins) splits won and \(sum.forcedSideLosses) lost by the forced side, \(sum.relays) logs handed over,"
-                + " \(sum.siteHandovers) handovers to the preferred site, \(sum.demotions) votes taken")
+                + " \(sum.siteHandovers) handovers to the preferred site, \(sum.demotions) votes taken, \(sum.acksChanges) changes of acks")
         return failed == 0
     }
 

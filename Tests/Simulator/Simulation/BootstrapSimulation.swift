@@ -23,7 +23,7 @@ package struct BootstrapSimulation {
         /// Messages for an earlier round or process are lost with their connections.
         var round = 0
         var process: UInt64 = 0
-        var machine = PeerBootstrap(isFounder: false)
+        var machine = PeerBootstrap(earlierPeerCount: 0, votes: false)
     }
 
     private enum Body {
@@ -80,7 +80,7 @@ package struct BootstrapSimulation {
         switch nodes[index].phase {
         case .down where nodes[index].cluster != nil: nodes[index].phase = .serving
         case .down:
-            (nodes[index].process, nodes[index].machine) = (random.next(), PeerBootstrap(isFounder: index == 0 || defect == .anyNodeFounds))
+            (nodes[index].process, nodes[index].machine) = (random.next(), PeerBootstrap(earlierPeerCount: defect == .anyNodeFounds ? 0 : index))
             ask(index)
         case .asking(let answers): decide(index, answers.map { $0 ?? .undecided })
         // A node that has not been admitted in time restarts.

@@ -43,10 +43,12 @@ package enum BrokenRule: String, CaseIterable, Sendable {
     case nonVoterPromoted = "non-voter-promoted"
     /// A master stays outside the preferred site.
     case preferenceIgnored = "preference-ignored"
+    /// The member list has no `replication.acks`, so each node judges by its own.
+    case acksJudgedAlone = "acks-judged-alone"
 
     /// The scenario in which the rule matters.
     var scenario: Scenario {
-        if self == .nonVoterPromoted || self == .preferenceIgnored { return .sites }
+        if [.nonVoterPromoted, .preferenceIgnored, .acksJudgedAlone].contains(self) { return .sites }
         if self == .logNotRelayed { return .manual }
         return [.forcedSideAlwaysYields, .forcedSideAlwaysWrote, .tenureForgotten, .cutOffNotReported].contains(self) ? .forced : .membership
     }

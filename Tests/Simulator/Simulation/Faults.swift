@@ -52,6 +52,7 @@ extension SimulatedCluster {
             leader.crash()
         }
         loseNonVoters()
+        for node in nodes { node.acks = usualAcks }
         for node in nodes { node.recover() }
     }
 

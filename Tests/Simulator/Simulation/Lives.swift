@@ -25,7 +25,7 @@ extension SimulatedNode {
         let start = UnelectedLeadership(
             isBootstrapNode: isBootstrapNode, wrote: folder.wrote, hardState: folder.hardState, mayLackWhatItSent: folder.mayLackWhatItSent,
             othersMayElect: folder.othersMayElect, isUnsettled: false)
-        return start.isAllowed(id, configuration, cluster.rules)
+        return start.isAllowed(id, configuration, rules)
     }
 
     func asked() {

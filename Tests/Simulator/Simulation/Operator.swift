@@ -57,7 +57,10 @@ extension SimulatedCluster {
         }
         let able = nodes.filter { $0.isUp && !$0.isRemoved && !$0.folder.isWitness && $0.configuration.member($0.id)?.kind == .voter }
         let best = able.max { ($0.standingEnd, $0.configuration.stamp) < ($1.standingEnd, $1.configuration.stamp) }
-        if let best, !best.elects { best.promote() }
+        guard let best, !best.elects else { return }
+        // With too few copies, the operator waits until all nodes are back, and no former master can go on.
+        if sites?.changesAcks == true, !isCalm || nodes.contains(where: { $0.isWanted && (!$0.isUp || $0.folder.wrote) }) { return }
+        best.promote()
     }
 
     private func promoteOnEachSide() {

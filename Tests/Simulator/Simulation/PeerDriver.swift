@@ -57,6 +57,7 @@ extension SimulatedNode {
             let votes = cluster.breaks(.voteWithoutLogCheck) ? believed : standing
             perform(election.received(request, from: sender, nowMs: nowMs, standing: votes))
         case .voteReply(let reply): perform(election.received(reply, from: sender, nowMs: nowMs, standing: standing))
+        case .timeoutNow where isAsynchronous: break
         case .timeoutNow(let epoch):
             perform(election.receiveTimeoutNow(epoch, from: sender, nowMs: nowMs, standing: self.standing(isAsked: true) ?? standing))
         case .configuration: break

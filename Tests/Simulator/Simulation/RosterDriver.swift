@@ -12,7 +12,7 @@ extension SimulatedNode {
         // Who stands there under this node's id it takes for itself.
         if cluster.breaks(.linksBeforeFounding) { own = configuration.member(id) ?? own }
         let (begun, actions) = MemberChanges.start(
-            own: own, epoch: leading.epoch, list: folder.list, rules: cluster.rules, marker: marker, othersMayElect: folder.othersMayElect)
+            own: own, epoch: leading.epoch, list: folder.list, rules: rules, marker: marker, othersMayElect: folder.othersMayElect)
         return perform(actions, begun)
     }
 
@@ -28,7 +28,8 @@ extension SimulatedNode {
     private var facts: MemberChanges.ClusterView? {
         leading.map {
             MemberChanges.ClusterView(
-                rules: cluster.rules, quorum: $0.quorum, logEnd: log.position(log.durable), present: Set($0.peers.values.map(\.member.id)))
+                rules: rules, quorum: $0.quorum, logEnd: log.position(log.durable), present: Set($0.peers.values.map(\.member.id)),
+                isServing: $0.isServing)
         }
     }
 
@@ -129,6 +130,7 @@ extension SimulatedNode {
     }
 
     func reviewPromotions() {
+        reviewAcks()
         guard let leading else { return }
         let responsive = leading.peers.filter { nowMs - $0.value.heardMs <= SimulatedCluster.electionTimeoutMs }
         let candidates = responsive.filter { $0.value.isMatched && cluster.nodes[$0.key].wantsVote }.map(\.value.member.id)
@@ -139,6 +141,24 @@ extension SimulatedNode {
         guard configuration.member(id)?.kind == .voter else { return }
         _ = try? change { changes, facts throws(MembershipRefusal) in ((), try changes.demote(id, facts)) }
         if configuration.member(id)?.kind == .learner { cluster.outcome.demotions += 1 }
+    }
+
+    /// Returns whether the master has made the change.
+    func setVote(of id: NodeID, to votes: Bool) -> Bool {
+        let hadVote: Bool = configuration.dataVoters.contains(id)
+        guard (try? change { changes, facts throws(MembershipRefusal) in ((), try changes.setVote(of: id, to: votes, facts)) }) != nil else {
+            return false
+        }
+        if hadVote, !votes { cluster.outcome.demotions += 1 }
+        return true
+    }
+
+    func reviewAcks() {
+        guard !cluster.breaks(.acksJudgedAlone) else { return configureGate() }
+        let before: [CommitAcks] = configuration.policy.acks
+        guard before != [acks] else { return }
+        _ = try? change { changes, facts throws(MembershipRefusal) in ((), try changes.reviewAcks(facts)) }
+        if before.count > 1, configuration.policy.acks.count == 1 { cluster.outcome.acksChanges += 1 }
     }
 
     func endExclusion(of id: NodeID) {
@@ -172,7 +192,7 @@ extension SimulatedNode {
             return (counted, counted.count)
         }
         let holders = Set(configuration.dataVoters).union([id]).sorted()
-        return (holders, leading?.changes?.requiredCopies(cluster.rules) ?? cluster.rules.requiredCopies(holders.count))
+        return (holders, leading?.changes?.requiredCopies(rules) ?? rules.requiredCopies(configuration, voters: holders.count))
     }
 
     func configureGate() {

@@ -9,7 +9,8 @@ package final class SimulatedCluster {
     static let heartbeatMs = 40
 
     let options: SimulationOptions
-    let rules: ElectionRules
+    /// The `replication.acks` of every node at its start, and when the faults have ended.
+    let usualAcks: CommitAcks
     var random: SplitMix64
     var weather: Weather
     var queue = EventQueue<Event>()
@@ -45,7 +46,7 @@ package final class SimulatedCluster {
         random = SplitMix64(seed: options.seed)
         weather = Weather(&random)
         let isStrict = random.number(in: 0..<3) == 0
-        rules = ElectionRules(isAutomatic: true, mayLoseWrites: false) { voters in voters >= 3 || isStrict ? voters / 2 + 1 : 1 }
+        usualAcks = isStrict ? .majority : .automatic
         let voters = [3, 3, 5, 5, 3, 4][random.number(in: 0..<6)]
         let drawn = random.number(in: 0..<5)
         let witness = voters == 4 || drawn == 0 ? voters - 1 : nil
@@ -61,6 +62,7 @@ package final class SimulatedCluster {
         case .sites:
             begin(voters == 5 ? 5 : 3, nil)
             beginSites(voters: voters == 5 ? 5 : 3, remoteVoters: random.number(in: 0..<3))
+            sites?.changesAcks = chance(60)
         case .manual:
             begin(voters == 5 ? 5 : 3, nil)
             nodes[1].isManual = true

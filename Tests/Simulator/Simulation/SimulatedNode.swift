@@ -52,6 +52,8 @@ final class SimulatedNode {
     var sitePreference: SitePreference = SitePreference()
     /// Its `failover.mode` is manual.
     var isManual: Bool = false
+    /// Its `replication.acks`.
+    var acks: CommitAcks
     /// When it last began to serve, and when it first did.
     var servingSinceUs: Int = 0, firstServedUs: Int?
     var isSyncing = false
@@ -74,6 +76,7 @@ final class SimulatedNode {
         self.place = place
         self.folder = folder
         self.isBootstrapNode = isBootstrapNode
+        acks = cluster.usualAcks
         address = SimulatedCluster.address(place)
         isLame = Int((seed >> 16) % 100) < cluster.weather.lamePercent
         clock = Clock(baseUs: Int(seed % 1_000_000_000), permille: 800 + Int(seed >> 32) % 401)
@@ -97,14 +100,17 @@ final class SimulatedNode {
 
     // MARK: Who it is in an election
 
-    var elects: Bool { cluster.rules.allowsElections(configuration) }
+    var rules: ElectionRules { ElectionRules(isAutomatic: true, mayLoseWrites: false, acks: acks) }
+    /// Whether `replication.acks` is so low that a change of master may lose acknowledged writes, which the checker does not allow.
+    var isAsynchronous: Bool { configuration.voters.count >= 3 && !rules.isElectionSafe(configuration) }
+    var elects: Bool { rules.allowsElections(configuration) }
 
     /// Nil while its part is not known.
     var standing: VoterState? {
         let mustLeadAgain: Bool = election.isOutbidding(nowMs: nowMs) || folder.list.split != nil && configuration.voters == [id]
         return standing(
             isAsked: nowMs < promotedUntilMs || mustLeadAgain
-                || election.isTransferUnfinished(nowMs: nowMs) && cluster.rules.isElectionSafe(configuration))
+                || election.isTransferUnfinished(nowMs: nowMs) && rules.isElectionSafe(configuration))
     }
 
     /// - Parameter isAsked: an operator, or the master for one, wants this node to stand, also where none does by itself.

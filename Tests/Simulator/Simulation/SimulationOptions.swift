@@ -29,7 +29,7 @@ package struct SimulationOutcome: Sendable {
     /// How often a forced master gave way, a master gave way to a forced one, and a node was elected only to hand its log over.
     package var forcedSideLosses: Int = 0, forcedSideWins: Int = 0, relays: Int = 0
 
-    package var siteHandovers: Int = 0, demotions: Int = 0
+    package var siteHandovers: Int = 0, demotions: Int = 0, acksChanges: Int = 0
 
     package init() {}
 }
@@ -48,5 +48,6 @@ extension SimulationOutcome {
         relays += other.relays
         siteHandovers += other.siteHandovers
         demotions += other.demotions
+        acksChanges += other.acksChanges
     }
 }

@@ -9,6 +9,8 @@ struct SiteLayout {
     var nonVoters: Set<Int>
     /// The nodes that have not been offered a vote at any time.
     var neverVoters: Set<Int>
+    /// Whether the operator also changes `replication.acks`, on some nodes at a time.
+    var changesAcks: Bool = false
 
     func site(of place: Int) -> String { place < firstRemotePlace ? "a" : "b" }
 }
@@ -25,15 +27,32 @@ extension SimulatedCluster {
     func changeSites() {
         guard var layout = sites, !isCalm else { return }
         let place: Int = random.number(in: 0..<nodes.count)
+        if layout.changesAcks, chance(50) { return changeAcks() }
         if chance(30) {
             layout.preferredSite = layout.preferredSite == "a" ? "b" : "a"
-        } else if layout.nonVoters.remove(place) != nil {
+        } else if layout.nonVoters.contains(place) {
+            guard command(nodes[place], votes: true) else { return }
+            layout.nonVoters.remove(place)
             layout.neverVoters.remove(place)
         } else if nodes.count(where: { $0.isWanted && !layout.nonVoters.contains($0.place) }) > 3 || chance(15) {
+            // The operator either asks the master, or edits the node's own file.
+            guard chance(30) || command(nodes[place], votes: false) else { return }
             layout.nonVoters.insert(place)
         }
         tell("site \(layout.preferredSite) is preferred, and the places \(layout.nonVoters.sorted()) are to have no vote")
         sites = layout
+    }
+
+    private func command(_ node: SimulatedNode, votes: Bool) -> Bool {
+        guard let leader, !leader.isPaused, leader.hardStateToCome == nil else { return false }
+        return leader.setVote(of: node.id, to: votes)
+    }
+
+    private func changeAcks() {
+        let acks: CommitAcks = [.slaves(0), .slaves(0), .slaves(1), .slaves(2), .majority, .automatic][random.number(in: 0..<6)]
+        let percent: Int = chance(50) ? 100 : 50
+        for node in nodes where chance(percent) { node.acks = acks }
+        tell("replication.acks is \(nodes.map(\.acks.word))")
     }
 
     /// Commits must not need a slave without a vote, so those that never had one fail permanently when the faults end.
@@ -57,7 +76,9 @@ extension SimulatedCluster {
         guard options.scenario == .sites, let sites else { return true }
         let slaves: [SimulatedNode] = nodes.filter { $0.isWanted && $0 !== leader }
         let voters: [SimulatedNode] = slaves.filter { leader.configuration.dataVoters.contains($0.id) }
-        return voters.map(\.place) == slaves.filter(\.wantsVote).map(\.place)
+        let policy: QuorumPolicy = leader.configuration.policy
+        guard policy.acks == [usualAcks] || breaks(.acksJudgedAlone) else { return false }
+        return voters.map(\.place) == slaves.filter { $0.wantsVote && !policy.nonVoters.contains($0.id) }.map(\.place)
             && (sites.site(of: leader.place) == sites.preferredSite || !voters.contains { sites.site(of: $0.place) == sites.preferredSite })
     }
 }
@@ -86,7 +107,7 @@ extension SimulatedNode {
             .map(\.value.member.id).filter(configuration.dataVoters.contains)
         let sites: SiteMap = siteMap
         let isAway: Bool = !sites.isPreferred(id) && !cluster.breaks(.preferenceIgnored)
-        let isReady: Bool = leading.isServing && leading.successor == nil
+        let isReady: Bool = leading.isServing && leading.successor == nil && !isAsynchronous
         let target: NodeID? = sitePreference.ticked(current: isReady ? current : [], waitMs: SimulatedCluster.electionTimeoutMs, nowMs: nowMs) {
             isAway && sites.isPreferred($0)
         }

@@ -53,9 +53,11 @@ package struct Configuration: Hashable, Sendable {
     package let voters: [NodeID]
     /// The voters that also store the log. Only their copies count toward a commit.
     package let dataVoters: [NodeID]
+    package let policy: QuorumPolicy
 
-    package init(stamp: ConfigurationStamp, members: [Member]) {
+    package init(stamp: ConfigurationStamp, members: [Member], policy: QuorumPolicy = QuorumPolicy()) {
         self.stamp = stamp
+        self.policy = QuorumPolicy(acks: policy.acks, nonVoters: policy.nonVoters.intersection(members.filter { $0.kind == .learner }.map(\.id)))
         self.members = members.sorted { $0.id < $1.id }
         voters = self.members.filter { $0.kind != .learner }.map(\.id)
         dataVoters = self.members.filter { $0.kind == .voter }.map(\.id)
@@ -74,7 +76,7 @@ package struct Configuration: Hashable, Sendable {
 
     /// Returns the same members with the next version number, as issued by the leader of `epoch`.
     package func restamped(in epoch: Epoch) -> Configuration {
-        Configuration(stamp: ConfigurationStamp(epoch: epoch, version: stamp.version + 1), members: members)
+        Configuration(stamp: ConfigurationStamp(epoch: epoch, version: stamp.version + 1), members: members, policy: policy)
     }
 
     /// Whether automatic failover is allowed, given that the old leader acknowledged each write only after `copies` nodes had stored it.

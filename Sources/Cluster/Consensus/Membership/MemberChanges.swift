@@ -7,7 +7,7 @@ package import ClusterModel
 /// No instance exists until the list contains the master itself, so no node can be admitted before the cluster is bootstrapped.
 ///
 /// A node votes according to the list that it has, even an old one. So after a change that disables elections, the master still waits for a
-/// majority until every voter of the old list has stored the new one. `othersMayElect` tracks this, and is persisted on the master.
+/// majority until a majority has stored the new list, and so refuses candidates with the old one. `othersMayElect` tracks this, and is persisted on the master.
 package struct MemberChanges: Sendable {
     package enum Action: Equatable, Sendable {
         /// Persist the list on the master before any other action and before responding. If that fails, nothing has changed.
@@ -26,8 +26,11 @@ package struct MemberChanges: Sendable {
         package let logEnd: Position
         /// The nodes that currently follow the master.
         package let connectedNodes: Set<NodeID>
+        /// Whether the master serves, so that its watermark covers every acknowledged write.
+        package let isServing: Bool
 
-        package init(rules: ElectionRules, quorum: QuorumTracker, logEnd: Position, present: Set<NodeID>) {
+        package init(rules: ElectionRules, quorum: QuorumTracker, logEnd: Position, present: Set<NodeID>, isServing: Bool = false) {
+            self.isServing = isServing
             self.rules = rules
             self.quorum = quorum
             self.logEnd = logEnd
@@ -62,7 +65,7 @@ package struct MemberChanges: Sendable {
             let members = list.configuration.members.map {
                 $0.id == own.id ? Member(id: own.id, uuid: own.uuid, address: own.address, kind: $0.kind) : $0
             }
-            let moved = list.with(Configuration(stamp: list.configuration.stamp, members: members))
+            let moved = list.with(Configuration(stamp: list.configuration.stamp, members: members, policy: list.configuration.policy))
             var new = MemberChanges(own: own, epoch: epoch, list: moved)
             new.othersMayElect = !elects
             let actions = new.beginReconfiguring(moved, marker: marker)
@@ -92,9 +95,11 @@ package struct MemberChanges: Sendable {
 
     private var configuration: Configuration { list.configuration }
 
-    private func nextConfiguration(_ members: [Member]) -> Configuration {
+    private func nextConfiguration(_ members: [Member], policy: QuorumPolicy? = nil) -> Configuration {
         let old = configuration.stamp
-        return Configuration(stamp: ConfigurationStamp(epoch: max(epoch, old.epoch), version: old.version + 1), members: members)
+        return Configuration(
+            stamp: ConfigurationStamp(epoch: max(epoch, old.epoch), version: old.version + 1), members: members,
+            policy: policy ?? configuration.policy)
     }
 
     /// Switches to the reconfiguration protocol that automatic elections require.
@@ -110,7 +115,7 @@ package struct MemberChanges: Sendable {
     /// Applies the election settings, which may have changed. Call this before each membership change, and perform the returned actions.
     package mutating func reviewElectionRules(_ facts: ClusterView) -> [Action] {
         let elects = facts.rules.allowsElections(configuration)
-        if elects || installedBy.isSuperset(of: configuration.voters) { othersMayElect = false }
+        if elects || configuration.isMajority(installedBy) { othersMayElect = false }
         if !elects, !othersMayElect { reconfiguration = nil }
         return elects && reconfiguration == nil ? beginReconfiguring(list, marker: facts.logEnd) : []
     }
@@ -118,9 +123,38 @@ package struct MemberChanges: Sendable {
     /// Returns the number of nodes that must store a write in a cluster without a witness.
     package func requiredCopies(_ rules: ElectionRules) -> Int {
         let holders = configuration.dataVoters.count
-        let copies = rules.requiredCopies(holders)
+        let copies = rules.requiredCopies(configuration, voters: holders)
         // While other nodes may still hold an election, a majority must store each write, so that any winner has it.
         return othersMayElect ? max(copies, holders / 2 + 1) : copies
+    }
+
+    /// Takes the next step that is safe toward the master's own `replication.acks`. A change passes through a list with both values.
+    package mutating func reviewAcks(_ facts: ClusterView) throws(MembershipRefusal) -> [Action] {
+        var policy: QuorumPolicy = configuration.policy
+        let wanted: CommitAcks = facts.rules.ownAcks
+        if policy.acks == [wanted] { return [] }
+        if policy.acks.count == 1 {
+            policy.acks.append(wanted)
+        } else {
+            let candidates: [CommitAcks] = policy.acks.isEmpty || policy.acks.contains(wanted) ? [wanted] : policy.acks
+            guard let acks = candidates.first(where: { mayStandAlone($0, facts) }) else { return [] }
+            policy.acks = [acks]
+        }
+        return try changeMembers(to: configuration.members, list.removedMembers, facts, policy: policy)
+    }
+
+    private func mayStandAlone(_ acks: CommitAcks, _ facts: ClusterView) -> Bool {
+        let voters: Set<NodeID> = Set(configuration.dataVoters)
+        let copies: Int = acks.requiredCopies(voters: voters.count)
+        let required: Int = facts.rules.requiredCopies(configuration, voters: voters.count)
+        // The list must not promise more copies than the acknowledged writes have.
+        if min(copies, voters.count) > (configuration.policy.acks.isEmpty ? 1 : facts.rules.guaranteedCopies(configuration)) {
+            return facts.isServing && facts.quorum.copiesOfWatermark(among: voters) >= min(copies, voters.count)
+        }
+        guard copies < required else { return true }
+        // Commits may do with fewer copies once no node can be elected on the former promise. Only an operator promotes a voter that is away.
+        let couldElect: Bool = voters.count >= 3 && configuration.allowsFailover(copies: required, mayLoseWrites: false)
+        return installedBy.isSuperset(of: voters.intersection(facts.connectedNodes)) && (!couldElect || configuration.isMajority(installedBy))
     }
 
     /// Admits a joining node and returns its member entry. Respond to the node only after performing the actions.
@@ -162,6 +196,17 @@ package struct MemberChanges: Sendable {
         return try changeMembers(to: configuration.members.map { $0.id == id ? $0.withKind(.learner) : $0 }, list.removedMembers, facts)
     }
 
+    /// Carries out an operator's choice in one change, so that a refusal leaves nothing to take effect later. A vote follows once the node has caught up.
+    package mutating func setVote(of id: NodeID, to votes: Bool, _ facts: ClusterView) throws(MembershipRefusal) -> [Action] {
+        guard let member = configuration.member(id), member.kind != .witness, votes || id != ownMember.id else { throw .unknownNode(id) }
+        var policy: QuorumPolicy = configuration.policy
+        if votes { policy.nonVoters.remove(id) } else { policy.nonVoters.insert(id) }
+        guard policy != configuration.policy else { return [] }
+        if member.kind == .voter { try checkVoterMayLeave(id, facts) }
+        return try changeMembers(
+            to: configuration.members.map { $0.id == id ? $0.withKind(.learner) : $0 }, list.removedMembers, facts, policy: policy)
+    }
+
     private func checkVoterMayLeave(_ id: NodeID, _ facts: ClusterView) throws(MembershipRefusal) {
         // A voter may have the only durable copy of what a new master has received and not yet synced.
         guard facts.quorum.hasSyncedEpochStart else { throw .notYet(.epochNotCommitted) }
@@ -177,11 +222,11 @@ package struct MemberChanges: Sendable {
     ///
     /// Every acknowledged write must already have the number of copies that the new voters require. The learner need not have one of them.
     package mutating func promote(_ id: NodeID, _ facts: ClusterView) throws(MembershipRefusal) -> [Action] {
-        guard let member = configuration.member(id), member.kind == .learner else { return [] }
+        guard let member = configuration.member(id), member.kind == .learner, !configuration.policy.nonVoters.contains(id) else { return [] }
         guard configuration.witness == nil else { throw .notYet(.blockedByWitness) }
         if let refusal = reconfiguration?.reasonToWait(facts.quorum) { throw .notYet(refusal) }
         let voters = Set(configuration.dataVoters + [id])
-        let copies = facts.rules.requiredCopies(voters.count)
+        let copies = facts.rules.requiredCopies(configuration, voters: voters.count)
         // Commits first adopt the new quorum, which implies the present one. It does not imply the in-sync set of a witness that has just
         // been removed, unless that is the master alone.
         if facts.quorum.requiredCopies < copies, facts.quorum.requiredCopies < 2 || configuration.dataVoters.allSatisfy(facts.quorum.counts) {
@@ -194,7 +239,8 @@ package struct MemberChanges: Sendable {
     /// Whether commits still count a learner whose promotion was abandoned. `candidates` are the responsive nodes that want a vote. If so, the
     /// caller must restore the quorum of the current voters.
     package func countsAbandonedLearner(_ quorum: QuorumTracker, candidates: Set<NodeID>) -> Bool {
-        configuration.members.contains { $0.kind == .learner && quorum.counts($0.id) && !candidates.contains($0.id) }
+        let promotable: Set<NodeID> = candidates.subtracting(configuration.policy.nonVoters)
+        return configuration.members.contains { $0.kind == .learner && quorum.counts($0.id) && !promotable.contains($0.id) }
     }
 
     /// An excluded node has joined the forced side, so it may be admitted from now on.
@@ -204,14 +250,14 @@ package struct MemberChanges: Sendable {
     }
 
     private mutating func changeMembers(
-        to members: [Member], _ removed: [MemberList.RemovedMember], _ facts: ClusterView, split changed: Split? = nil
+        to members: [Member], _ removed: [MemberList.RemovedMember], _ facts: ClusterView, split changed: Split? = nil, policy: QuorumPolicy? = nil
     ) throws(MembershipRefusal) -> [Action] {
         let split: Split? = changed ?? list.split
         let isForced: Bool =
             split.map { split in members.contains { split.excluded.contains($0.id) } }
             ?? (list.isFromForcedPromotion && !installedBy.isSuperset(of: members.map(\.id)))
         guard var reconfiguration else {
-            let next = nextConfiguration(members)
+            let next = nextConfiguration(members, policy: policy)
             if configuration.witness != nil, next.dataVoters != configuration.dataVoters { throw .notYet(.blockedByWitness) }
             let list = MemberList(next, removed: removed, isForced: isForced, split: split)
             if facts.rules.allowsElections(next) { return beginReconfiguring(list, marker: facts.logEnd) }
@@ -219,7 +265,7 @@ package struct MemberChanges: Sendable {
             return [.install(self.list), .distributeList]
         }
         do throws(Reconfiguration.Refusal) {
-            _ = try reconfiguration.propose(members, quorum: facts.quorum, logEnd: facts.logEnd)
+            _ = try reconfiguration.propose(members, policy: policy, quorum: facts.quorum, logEnd: facts.logEnd)
         } catch {
             throw .notYet(error)
         }
@@ -237,6 +283,6 @@ package struct MemberChanges: Sendable {
     package mutating func recordInstallation(by id: NodeID, _ stamp: ConfigurationStamp) {
         reconfiguration?.recordInstallation(by: id, stamp)
         if stamp == configuration.stamp { installedBy.formUnion([id, ownMember.id]) }
-        if installedBy.isSuperset(of: configuration.voters) { othersMayElect = false }
+        if configuration.isMajority(installedBy) { othersMayElect = false }
     }
 }

@@ -64,18 +64,20 @@ package struct Reconfiguration: Sendable {
     /// Replaces the current members.
     ///
     /// - Parameter logEnd: The current end of the leader's log.
-    package mutating func propose(_ members: [Member], quorum: QuorumTracker, logEnd: Position) throws(Refusal) -> [Action] {
-        // An address change affects no vote, and the node that moved may be needed for a majority to store the current list.
-        if !isAddressChangeOnly(to: members), let refusal = reasonToWait(quorum) { throw refusal }
+    package mutating func propose(_ members: [Member], policy: QuorumPolicy? = nil, quorum: QuorumTracker, logEnd: Position) throws(Refusal)
+        -> [Action]
+    {
+        // A change of an address or of the policy affects no vote, and may be needed before the current list can be stored or committed.
+        if !keepsAllMembers(members), let refusal = reasonToWait(quorum) { throw refusal }
         let stamp = ConfigurationStamp(epoch: configuration.stamp.epoch, version: configuration.stamp.version + 1)
-        let next = Configuration(stamp: stamp, members: members)
+        let next = Configuration(stamp: stamp, members: members, policy: policy ?? configuration.policy)
         guard !next.dataVoters.isEmpty else { throw .noVoterLeft }
         guard Set(next.voters).symmetricDifference(configuration.voters).count <= 1 else { throw .moreThanOneVoter }
         try validateChange(witnessOf: next, copies: quorum.requiredCopies)
         return adoptConfiguration(next, logEnd: logEnd)
     }
 
-    private func isAddressChangeOnly(to members: [Member]) -> Bool {
+    private func keepsAllMembers(_ members: [Member]) -> Bool {
         members.count == configuration.members.count
             && members.allSatisfy { new in configuration.member(new.id).map { $0.uuid == new.uuid && $0.kind == new.kind } ?? false }
     }

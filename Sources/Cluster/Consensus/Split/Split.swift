@@ -65,7 +65,9 @@ extension MemberList {
             excluded: Set(members.map(\.id)).union(split?.excluded ?? []).subtracting([promoted.node]))
         next.isFinal = isFinal
         let stamp = ConfigurationStamp(epoch: promoted.epoch, version: configuration.stamp.version + 1)
-        return MemberList(Configuration(stamp: stamp, members: members), removed: removedMembers, isForced: members.count > 1, split: next)
+        return MemberList(
+            Configuration(stamp: stamp, members: members, policy: configuration.policy), removed: removedMembers, isForced: members.count > 1,
+            split: next)
     }
 
     /// Returns the list with a `Split` if release 0.2.0 forced it and has left learners, which may have a master of their own.

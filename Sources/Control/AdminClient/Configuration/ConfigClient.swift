@@ -11,7 +11,7 @@ package struct ConfigClient {
         "pool.connectionsMax":
             "A pool that has grown by more than 384 since a node's start needs ddbnode restart --rolling.",
         "replication.acks":
-            "Automatic failover needs a majority. It is not safe while the nodes differ in this key, so restart them now.",
+            "With less than a majority, failover is not automatic, and can lose acknowledged writes. With 0, commits are asynchronous.",
         "failover.electionTimeoutMs": "Nodes that differ in this key can cause elections, so restart them now.",
     ]
 

@@ -90,6 +90,12 @@ import Telemetry
                 done(.success(try CredentialRotation(context: context, keeper: node.configuration, gateways: gateways).perform(action, message)))
             case .relayed(let id, let command): relay.send(command, to: id, for: sender, done: done)
             case .remove(let id): try remove(id, done: done)
+            case .setVote(let id, let votes):
+                guard let master = node.roles.current.master else {
+                    throw ReplyError(.notMaster, "only the master changes votes; it is at \(node.roles.masterDescription)")
+                }
+                let fields: [ReplyField] = [.number("node", UInt64(id.rawValue)), .text("vote", votes ? "on" : "off")]
+                try master.setVote(of: id, to: votes) { done($0.map { .failure($0) } ?? .success(.presented(.fields(fields)))) }
             case .rebuild: done(.success(try rebuild()))
             case .promote(let force): try changes.promote(force: force, done: done)
             case .promoteAfterSiteLoss: try changes.promote(force: true, isFinal: true, done: done)

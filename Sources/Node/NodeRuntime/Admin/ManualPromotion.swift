@@ -67,7 +67,7 @@ import SystemIO
         node.roles.promotion?.hasPolledPeers = true
         // The new epoch must be later than any that a reachable node knows.
         for standing in peerStatuses { elections.observeEpoch(standing.epoch) }
-        let copies = context.settings.replication.acks.requiredCopies(voters: configuration.dataVoters.count)
+        let copies = context.electionRules.guaranteedCopies(configuration)
         switch configuration.decidePromotion(
             of: context.id, node.roles.voterState, epoch: elections.epoch, peerStatuses, copies: copies, isForced: isForced,
             nonVoters: context.sites.nonVoters)

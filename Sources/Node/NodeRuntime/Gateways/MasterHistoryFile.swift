@@ -12,7 +12,8 @@ struct MasterHistoryFile {
     init(directory: String, log: NodeLog) {
         path = directory + "/gateway.master"
         self.log = log
-        do throws(TextFile.Problem) { if case .checked(let text)? = try TextFile.readChecksummed(path) { history = MasterHistory(text: text) } } catch {
+        do throws(TextFile.Problem) { if case .checked(let text)? = try TextFile.readChecksummed(path) { history = MasterHistory(text: text) } } catch
+        {
             log.warning("the latest master is forgotten, because its file can't be read", ["file": path, "error": "\(error)"])
         }
     }

@@ -117,7 +117,10 @@ import SystemIO
             let mayStand = context.clusterMayElect && directory.state.failoverPausedFor ?? context.id == context.id
             let candidacy = Candidacy(
                 isWanted: mayStand || isAsked, hasConsistentLog: fits && slave.snapshot.hasConsistentLog, isStopping: context.isStopping)
-            let defers: Bool = !isAsked && context.sites.defersCampaign(of: context.id, in: configuration, lastLeader: elections.lastLeader.id)
+            let defers: Bool =
+                !isAsked
+                && (!context.settings.failover.votes
+                    || context.sites.defersCampaign(of: context.id, in: configuration, lastLeader: elections.lastLeader.id))
             return VoterState(
                 logEnd: LogEnd(replica.logEnd), acknowledged: slave.logLossMonitor.acknowledgedLogEnd, configuration: configuration,
                 isElectable: candidacy.isElectable, campaignsLast: slave.cannotServe || defers,

@@ -35,7 +35,9 @@ import PeerTransport
 
     /// Call this several times per election timeout.
     func tick() {
-        if let claim = prevailing, claim.id == context.membership.list.split?.id || EventLoop.nowMs() - claim.atMs > Self.exclusionMsMax { prevailing = nil }
+        if let claim = prevailing, claim.id == context.membership.list.split?.id || EventLoop.nowMs() - claim.atMs > Self.exclusionMsMax {
+            prevailing = nil
+        }
         guard let master = party.master, master.takeover == nil, elections.hasMajorityContact else { return }
         tenure.served(in: master.epoch, nowMs: EventLoop.nowMs())
     }

@@ -95,7 +95,8 @@ package enum GatewayMessage: Equatable, Sendable {
     private var fields: [String] {
         switch self {
         case .report(let report): ["report", report.instance, report.name, report.version, Self.text(report.slot), "\(report.clientCount)"]
-        case .standing(let own): ["standing", own.uuid, own.promotion?.text ?? "", Self.text(own.undonePromotionID), own.removed.sorted().joined(separator: " ")]
+        case .standing(let own):
+            ["standing", own.uuid, own.promotion?.text ?? "", Self.text(own.undonePromotionID), own.removed.sorted().joined(separator: " ")]
         case .killed(let request, let outcome): ["killed", "\(request)", outcome.rawValue]
         case .heartbeat(let beat): ["heartbeat", "\(beat.epoch)", "\(beat.knowsMaster)", "\(beat.electionTimeoutMs)", Self.text(beat.slot)]
         case .members(let cluster, let members): ["members", cluster] + members.flatMap { [$0.key, $0.value.description] }

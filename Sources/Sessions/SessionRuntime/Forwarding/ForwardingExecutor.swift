@@ -49,7 +49,8 @@ final class ForwardingExecutor: StatementExecutor, ForwardedConnectionOwner {
     /// A connection outlives the news of a successor if it had a request in flight, or until that successor serves.
     private func leaveReplacedMaster() -> [ForwardingMachine.Action] {
         guard connection != nil else { return [] }
-        let isReplaced: Bool = environment.node.masterAddress.map { $0 != dialedMasterAddress } ?? (environment.node.gateway?.isFormerMasterReplaced == true)
+        let isReplaced: Bool =
+            environment.node.masterAddress.map { $0 != dialedMasterAddress } ?? (environment.node.gateway?.isFormerMasterReplaced == true)
         return isReplaced ? scope.state.forwarding.connectionLost(reason: "the master is another node now") : []
     }
 

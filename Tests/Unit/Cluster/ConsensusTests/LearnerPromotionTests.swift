@@ -3,7 +3,7 @@ import Consensus
 import Testing
 
 @Suite struct LearnerPromotionTests {
-    private let rules = ElectionRules(isAutomatic: false, mayLoseWrites: false) { $0 >= 3 ? $0 / 2 + 1 : 1 }
+    private let rules = ElectionRules(isAutomatic: false, mayLoseWrites: false, acks: .automatic)
 
     private func answers(_ reports: [(received: UInt64, committed: UInt64, nowMs: Int)]) -> [CatchUpRounds.Verdict] {
         var rounds = CatchUpRounds()

@@ -46,7 +46,7 @@ private func named(_ id: UInt32, _ uuid: String, _ kind: Member.Kind = .voter) -
 }
 
 @Suite struct MemberChangesTests {
-    private let rules = ElectionRules(isAutomatic: true, mayLoseWrites: false) { $0 >= 3 ? $0 / 2 + 1 : 1 }
+    private let rules = ElectionRules(isAutomatic: true, mayLoseWrites: false, acks: .automatic)
 
     private func applicant(_ uuid: String, wanted: UInt32? = nil, isWitness: Bool = false) -> JoinRequest {
         JoinRequest(uuid: uuid, wanted: wanted.map(node), address: "host-\(uuid):7001", isWitness: isWitness)

@@ -38,7 +38,7 @@ private func run(_ seed: UInt64, steps: Int, _ broken: BrokenRule? = nil) -> Sim
 
     @Test func `votes and the master move as the operator wishes, and commits need no slave without a vote`() {
         let sum = runSeeds(.sites, count: 200, steps: 2000)
-        #expect(sum.siteHandovers > 20 && sum.demotions > 20)
+        #expect(sum.siteHandovers > 20 && sum.demotions > 20 && sum.acksChanges > 20)
     }
 
     @Test func `a learner that is always one round trip behind gets its vote`() {

@@ -34,7 +34,8 @@ import Testing
 
     private func standing(_ node: Int, forcedAt: Int? = nil, undone: UInt32? = nil, removed: Set<String> = []) -> GatewayMessage.Standing {
         GatewayMessage.Standing(
-            uuid: "u\(node)", promotion: forcedAt.map { GatewayMessage.Promotion(id: UInt32($0), atUnixMs: $0) }, undonePromotionID: undone, removed: removed)
+            uuid: "u\(node)", promotion: forcedAt.map { GatewayMessage.Promotion(id: UInt32($0), atUnixMs: $0) }, undonePromotionID: undone,
+            removed: removed)
     }
 
     /// Returns a gateway that has followed this master, and has been restarted since.
