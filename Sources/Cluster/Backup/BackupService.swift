@@ -19,6 +19,8 @@ package import Telemetry
 @LoopActor package protocol BackupDelegate: AnyObject {
     var backupDuty: BackupConditions.Duty { get }
     var logHistory: LogHistory? { get }
+    /// The end of the master's log when it began to lead.
+    var inheritedLogEnd: Position? { get }
     var nodeStatuses: [NodeStatus] { get }
     /// The master that this slave follows.
     var liveMaster: NodeID? { get }
@@ -52,8 +54,11 @@ package import Telemetry
     /// The retention at the last reload. A change needs a review, which records it in a base backup.
     private var keep: String
     private var isRetired: Bool = false
+    /// Whether this process has written to an archive.
+    private var hasArchived: Bool
 
-    package init(_ context: NodeContext, delegate: any BackupDelegate) {
+    package init(_ context: NodeContext, delegate: any BackupDelegate, replacing former: BackupService? = nil) {
+        hasArchived = former?.hasArchived ?? false
         self.context = context
         self.delegate = delegate
         initialSettings = context.settings.backup
@@ -217,8 +222,12 @@ package import Telemetry
             let history: History = try access.openHistory(replacing: replacing, format: format) { applied.value }
             return (history, try Review(history, try access.environment()))
         } then: { [self] history, review in
+            // A master whose machine was reverted to a snapshot may have passed the archive's end with other transactions.
+            let isInherited: Bool =
+                hasArchived || history.end == history.start || history.end <= delegate.inheritedLogEnd ?? history.end
             let isInLog: Bool =
-                history.end <= context.appliedPosition.value && delegate.logHistory?.contradicts(history.end) != true
+                isInherited && history.end <= context.appliedPosition.value
+                && delegate.logHistory?.contradicts(history.end) != true
             // No server replays both series as their masters ran them.
             let upgrade: String? = review.formerSeries.map {
                 "the master's MariaDB has changed from \($0) to \(review.environment.series ?? "-")"
@@ -246,6 +255,7 @@ package import Telemetry
 
     private func startArchiver(_ history: History, _ review: Review) {
         FileIO.removeIfPresent(newHistoryMarker)
+        hasArchived = true
         let archiver: Archiver = Archiver(context, access, history, review.environment) { [unowned self] in
             Archiver.Standing(hasQuorum: delegate.backupDuty == .master, mayUpgrade: delegate.allReadRepositoryFormat2)
         } report: { [self] event in

@@ -29,6 +29,9 @@ import SystemIO
     package let readIndexRounds: ReadIndexRounds
     package let throttle: WriteThrottle
     let shipping: ShippingSchedule
+    let revertGuard: RevertGuard
+    /// The logs of the members that have answered at the start of a master without an election.
+    package var peerLogEnds: [NodeID: LogEnd] = [:]
     package private(set) lazy var inSyncTracker = InSyncTracker(self)
     package private(set) var takeover: TakeoverDriver?
     /// The end of the log when this node began to lead, or nil until that is known.
@@ -60,6 +63,7 @@ import SystemIO
         self.epoch = epoch
         fanout = BinlogFanout(host.context)
         throttle = WriteThrottle(context)
+        revertGuard = RevertGuard(context)
 
         let begun = replica.flatMap { Takeover.start(epoch, own: context.id, logEnd: $0.logEnd) }
         if replica != nil, begun == nil { return nil }
@@ -172,6 +176,9 @@ import SystemIO
     }
 
     private func databaseIsUp(at position: Position, _ lastByWriter: [GTID], _ done: @escaping @LoopActor (String?) -> Void) {
+        if inheritedLogEnd == nil, let writer = WriterID(epoch: epoch, node: context.id) {
+            do throws(SystemError) { try revertGuard.resume(after: position, as: writer, peerLogEnds: peerLogEnds) } catch { return done("\(error)") }
+        }
         inheritedLogEnd = inheritedLogEnd ?? position
         logHistory = LogHistory(state: lastByWriter.filter { $0.serverID < WriterID.firstNonMasterServerID }).ledByWriter(by: delegate.serverID)
         context.database.configureAsMaster(serverID: delegate.serverID) { [weak self] result in
@@ -265,9 +272,11 @@ import SystemIO
 
     /// Gives or takes a vote. Calls `done` when any future master will have the change.
     package func setVote(of id: NodeID, to votes: Bool, _ done: @escaping @LoopActor (ReplyError?) -> Void) throws(ReplyError) {
-        let hadVote: Bool = membershipDriver.configuration.dataVoters.contains(id)
+        let before: Member? = membershipDriver.configuration.member(id)
         try membershipDriver.setVote(of: id, to: votes)
-        if hadVote, !votes { context.log.logAndAudit("a node has given up its vote", ["node": "\(id)"]) }
+        if let before, before.kind == .voter, !votes {
+            context.log.logAndAudit("a node has given up its vote", ["node": "\(id)", "address": "\(before.address)"])
+        }
         let message: String = "this master has changed the vote of node \(id), but too few nodes have that on disk yet; check .status"
         membershipDriver.whenListCommitted { done($0 ? nil : ReplyError(.noQuorum, message)) }
     }
@@ -280,6 +289,7 @@ import SystemIO
         slaves.removeAll { $0 === slave }
         guard let member = slave.member else { return }
         shipping.pacer.remove(member.id)
+        revertGuard.linkEnded(of: member.id, last: slave.lastSentTransaction)
         let now = EventLoop.nowMs()
         progress.linkEnded(of: member.id, heardAtMs: now - slave.lastSeenMs(nowMs: now))
     }
@@ -418,7 +428,13 @@ import SystemIO
     /// Whether commits do not need this slave at present, because enough others are faster.
     func isSpare(_ id: NodeID) -> Bool { commitGate.mustGateCommits && shipping.pacer.isSpare(id, needing: commitGate.requiredCopies - 1) }
 
-    package var writeRefusal: ReplyError? { commitGate.quorumLossError }
+    package var writeRefusal: ReplyError? {
+        commitGate.quorumLossError ?? revertProblem.map { ReplyError(.notReady, "this was not run, because \($0)") }
+    }
+
+    private var revertProblem: String? {
+        revertGuard.problem(rebuilding: Set(slaves.filter { $0.lastAck.state == .takingSnapshot }.compactMap { $0.member?.id }))
+    }
 
     var currentHeartbeat: Frame.Heartbeat {
         Frame.Heartbeat(
@@ -493,6 +509,7 @@ import SystemIO
 
     package var health: Health {
         if let problem = takeover?.healthMessage ?? commitGate.blockedMessage { return .problem(problem) }
+        if let revertProblem { return .problem("Writes are refused, because \(revertProblem).") }
         guard !commitGate.isQuorumLost else {
             return .problem("This master refuses writes: they must be on \(commitGate.requiredCopies) nodes, and too few are within reach.")
         }

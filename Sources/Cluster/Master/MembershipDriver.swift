@@ -273,6 +273,7 @@ extension MembershipDriver.Problem {
     /// Returns the refusal to send to the joining node.
     package func linkRefusal(to hello: Frame.Hello) -> LinkRefusal {
         switch self {
+        case .refused(.isMaster): LinkRefusal(.copy, MembershipRefusal.isMaster.explanation(isWitness: hello.isWitness))
         case .refused(let refusal) where refusal.isRemoval: LinkRefusal(.removed, refusal.explanation(isWitness: hello.isWitness))
         case .refused(let refusal): LinkRefusal(refusal.isTemporary ? .notYet : .idTaken, refusal.explanation(isWitness: hello.isWitness))
         case .notLeading: LinkRefusal(.notYet, explanation)

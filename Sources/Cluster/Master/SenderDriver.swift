@@ -8,11 +8,14 @@ import NodeCore
 import NodeLogging
 import PeerTransport
 package import Replication
+import SystemIO
 
 /// The master's end of one slave's link: feeds events to the `SenderMachine` state machine and performs its actions.
 @LoopActor package final class SenderDriver: ChannelHandler, CommitListener {
     /// The limit on bytes queued beyond the kernel's socket buffer. It is small because heartbeats must wait behind these bytes.
     private static let unsentBytesMax = 64 << 10
+    private static let contestMsMax: Int = 10_000
+    private static let stateNotStored: String = "the master can't write to its data directory"
 
     /// A strong reference, because the channel can still deliver events after the node has dropped the master role.
     private let master: MasterRole
@@ -32,6 +35,10 @@ package import Replication
     package private(set) var lastAck = Frame.Ack(received: .start, applied: .start, state: .joining, heartbeat: 0)
     /// The reason the log cannot be shipped to the slave, or nil if it can.
     package private(set) var needsSnapshotReason: String?
+    /// It is set when the link ends.
+    private(set) var lastSentTransaction: GTID?
+    /// The heartbeat that was current when another machine asked for this slave's place, and the time of that.
+    private var contest: (heartbeat: UInt64, atMs: Int)?
     /// The reason this end closes the link, if known.
     private var closeReason: String?
 
@@ -75,6 +82,9 @@ package import Replication
                 self.lastAck = ack
                 // The slave's database appears to have restarted, which empties its MEMORY tables.
                 if before.isWithoutDatabase, !ack.isWithoutDatabase { master.delegate.replicateMemoryTables() }
+                if let member, ack.state == .takingSnapshot, before.state != .takingSnapshot, feed == nil {
+                    guard (try? master.revertGuard.slaveTakesSnapshot(member.id)) != nil else { return close(Self.stateNotStored) }
+                }
                 master.handleProgressReport(self, since: before)
                 recordConsumedBytes(ack.consumedBytes)
             case .readIndex(let number): answerReadIndexRequest(number)
@@ -98,8 +108,14 @@ package import Replication
 
     private func admit(_ hello: Frame.Hello) {
         advertisedAddress = hello.address
+        if let refusal = master.slaves.lazy.compactMap({ $0.defendPlace(against: hello, at: self.peerHost) }).first {
+            return perform(machine.refuse(refusal))
+        }
         do throws(MembershipDriver.Problem) {
             let member = try master.admit(hello)
+            guard (try? master.revertGuard.slaveJoined(member.id, snapshotCount: profile?.snapshotCount)) != nil else {
+                return close(Self.stateNotStored)
+            }
             self.member = member
             master.delegate.preAuthLimiter.unregister(self)
             perform(machine.admitted(member.id))
@@ -109,10 +125,30 @@ package import Replication
         }
     }
 
+    /// A node that has moved has left its old link. If that answers a later heartbeat, two machines run the same data directory.
+    private func defendPlace(against hello: Frame.Hello, at host: PeerHost) -> LinkRefusal? {
+        let nowMs: Int = EventLoop.nowMs()
+        let timeoutMs: Int = master.context.settings.failover.electionTimeoutMs
+        guard let member, member.uuid == hello.uuid, hello.address != advertisedAddress || host != peerHost, lastSeenMs(nowMs: nowMs) <= timeoutMs
+        else { return nil }
+        if nowMs - (contest?.atMs ?? .min / 2) > Self.contestMsMax { contest = (master.readIndexRounds.currentRound, nowMs) }
+        guard lastAck.lastHeartbeatNumber > contest?.heartbeat ?? .max else {
+            return LinkRefusal(.notYet, "node \(member.id) still has another link")
+        }
+        master.context.log.logAndAudit(
+            "a copy of a node runs elsewhere", ["node": "\(member.id)", "address": "\(hello.address) (\(host))"], as: .warning)
+        return LinkRefusal(.copy, "node \(member.id) runs at \(member.address)")
+    }
+
     /// Finds the resume position from the slave's log history: the last GTID of each writer.
     private func findResumePosition(_ ends: [GTID]) {
         guard !isWitness else { return startServingWitness() }
         guard let member else { return }
+        do throws(SystemError) {
+            if let why = try master.revertGuard.objection(to: member.id, ends: ends) { return reportNeedsSnapshot(at: Position(ends.last), why) }
+        } catch {
+            return close(Self.stateNotStored)
+        }
         let point = ResumePoint(context: master.context, history: master.logHistory, isTakingOver: master.takeover != nil)
         point.find(for: ends, of: member) { [self] verdict in
             guard channel.isOpen else { return }
@@ -213,7 +249,10 @@ package import Replication
         if flowControl.resumeSending() { feed?.linkDrained() }
     }
 
-    private func closeFeed() { feed?.close() }
+    private func closeFeed() {
+        lastSentTransaction = feed?.lastFanoutTransaction ?? lastSentTransaction
+        feed?.close()
+    }
 
     private func answerReadIndexRequest(_ number: UInt64) {
         master.confirmedPosition { [weak self] result in

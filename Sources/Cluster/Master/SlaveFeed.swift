@@ -110,6 +110,9 @@ package import ReplicationLog
         fanout.add(self, after: shippedPosition)
     }
 
+    /// The last transaction that has been passed to the link. It is known exactly only while the feed reads the fanout.
+    var lastFanoutTransaction: GTID? { nextFanoutBatch == nil ? nil : shippedPosition.gtid }
+
     var usesJournal: Bool { journal != nil }
 
     // MARK: From a dedicated reader

@@ -274,8 +274,9 @@ package import Telemetry
 
     package func address(of member: Member) -> NodeAddress { memberAddresses.address(of: member) }
 
-    /// Records the address of a peer that has authenticated.
+    /// Records the address of a peer that has authenticated. While there is a leader, only its list counts, because it tells a move from a clone.
     package func recordPeerAddress(_ peer: Frame.Hello) {
+        guard leader == nil, peer.uuid != context.directory.state.uuid else { return }
         guard let member = context.membership.configuration.members.first(where: { $0.uuid == peer.uuid }), let address = NodeAddress(peer.address)
         else { return }
         memberAddresses.recordVerifiedAddress(member, at: address)

@@ -20,11 +20,16 @@ package struct MemberAddresses {
     /// Records that the member did not respond. Attempts alternate between the configured master address and the member's known address. A
     /// wrong guess is safe, because the peer must authenticate.
     package mutating func recordNoResponse(_ member: Member, master: NodeAddress?) {
+        // A member that has really moved gives its address again with its next request.
+        if guessedAddresses[member.id] == nil { verifiedAddresses[member.id] = nil }
         if guessedAddresses.removeValue(forKey: member.id) == nil, let master, master != address(of: member) { guessedAddresses[member.id] = master }
     }
 
-    /// Discards a guessed address after a request to it failed while the cluster had a master.
-    package mutating func discardGuess(_ id: NodeID, at address: NodeAddress) { if guessedAddresses[id] == address { guessedAddresses[id] = nil } }
+    /// Discards an address that the list lacks, after a request to it failed while the cluster had a master.
+    package mutating func discardGuess(_ id: NodeID, at address: NodeAddress) {
+        if guessedAddresses[id] == address { guessedAddresses[id] = nil }
+        if verifiedAddresses[id]?.now == address { verifiedAddresses[id] = nil }
+    }
 
     package func address(of member: Member) -> NodeAddress {
         guard let place = verifiedAddresses[member.id], place.listed == member.address else { return member.address }

@@ -1,4 +1,5 @@
 package import ClusterModel
+import DataDirectory
 import Digests
 package import EventLoop
 package import NodeCore
@@ -41,7 +42,7 @@ import TLS
 
     /// Sends a request. `done` receives the response's rows, or nil on failure, within `milliseconds`.
     package func sendRequest(_ request: PeerRequest, milliseconds: Int, done: @escaping @LoopActor ([[String?]]?) -> Void) {
-        guard queuedRequests.count < Self.queuedRequestsMax else { return done(nil) }
+        guard queuedRequests.count < Self.queuedRequestsMax, !context.directory.state.isCopy || id == context.id else { return done(nil) }
         queuedRequests.append(PendingRequest(request: request, dueMs: EventLoop.nowMs() + milliseconds, done: done))
         scheduleTimeoutCheck()
         if channel == nil { dial(milliseconds) } else { sendNextRequest() }

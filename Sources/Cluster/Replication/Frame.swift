@@ -215,6 +215,8 @@ package struct LinkRefusal: Error, Equatable, Sendable {
         case laterEpoch = 14
         /// Server settings that must be equal on all nodes differ. Sent from protocol version 2 on.
         case incompatible = 15
+        /// Another process runs with the joining node's identity.
+        case copy = 16
     }
 
     package let reason: Reason

@@ -28,6 +28,9 @@ package struct SnapshotPolicy: Sendable {
         }
     }
 
+    /// MariaDB's words for a GTID that a master has never logged. Its error 1236 also stands for a purged binlog, so the text is matched.
+    package static let unknownTransactionPhrase: String = "which is not in the master's binlog"
+
     /// The maximum number of transactions that an empty slave replays.
     private let replayTransactionsMax: Int
 
@@ -35,8 +38,7 @@ package struct SnapshotPolicy: Sendable {
 
     package func decide(_ facts: Inputs) -> Decision {
         if let gone = facts.binlogMissingReason {
-            // The slave has a GTID that the master never logged. MariaDB reports this with error 1236, like a purged binlog, so match the text.
-            guard !gone.contains("which is not in the master's binlog") else { return .needsOperator(gone) }
+            guard !gone.contains(Self.unknownTransactionPhrase) else { return .needsOperator(gone) }
             // A snapshot would discard any transactions that the slave has beyond the master's position. Only an operator may decide that.
             guard max(facts.appliedPosition, facts.journalEnd) < facts.masterPosition else {
                 return .needsOperator(

@@ -276,7 +276,7 @@ import SystemIO
                 follow(master)
             }
         case .silent, .shuttingDown, .notYet, .laterEpoch: dropAndReconnect(refusal.explanation)
-        case .otherCluster, .badProof, .secretMissing, .idTaken, .badFrame, .badStream, .noSnapshot, .snapshotFailed, .removed, .incompatible:
+        case .otherCluster, .badProof, .secretMissing, .idTaken, .badFrame, .badStream, .noSnapshot, .snapshotFailed, .removed, .incompatible, .copy:
             if refusal.reason == .incompatible { hasIncompatibleSettings = true }
             // Use the longest backoff for a repeated refusal.
             if lastRefusal == refusal.explanation {
@@ -287,6 +287,8 @@ import SystemIO
             lastRefusal = refusal.explanation
             state = .refused(refusal.explanation)
             if refusal.reason == .removed { delegate.removedFromCluster() }
+            // Only TLS authenticates a refusal.
+            if refusal.reason == .copy, !context.hasClusterSecret || channel?.transport != nil { delegate.refusedAsCopy(refusal.explanation) }
             dropAndReconnect(refusal.explanation)
         }
     }

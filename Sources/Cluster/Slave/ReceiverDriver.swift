@@ -101,14 +101,22 @@ import Telemetry
     }
 
     /// Aligns the journal with the master's log. `common` is the last position both share; nothing after it was acknowledged to a client.
-    private func alignJournal(after common: Position) {
+    private func alignJournal(after stated: Position) {
         let epoch = link.epoch
+        let others: [NodeID] = context.membership.configuration.members.filter { $0.id != context.id && $0.kind != .witness }.map(\.id)
+        let common: Position = context.directory.state.sentLimits.commonPosition(stated, others: others)
         guard let leader = link.leader else { return }
         let current = link.channel
         // After a split, the database may still be applying entries that only the other side committed.
         let committed: Position = context.directory.state.yieldedToRival ? slave.replica.highestApplicablePosition : .start
-        let match = LogMatch(common: common, logEnd: journal.writtenPosition, applied: max(context.appliedPosition.value, committed))
-        do throws(SystemError) { try raiseAlarmIfAcknowledged(match, after: common) } catch {
+        // The leader would continue after `stated`, so a truncation cannot remove transactions whose GTIDs this node has issued again.
+        let match = LogMatch(
+            common: common, logEnd: journal.writtenPosition,
+            applied: max(context.appliedPosition.value, committed, common == stated ? .start : stated))
+        do throws(SystemError) {
+            try raiseAlarmIfAcknowledged(match, after: common)
+            if common == stated { try context.directory.store(SentLimits()) }
+        } catch {
             return link.dropAndReconnect("the node can't store that writes are cut off: \(error)")
         }
         switch match {

@@ -33,6 +33,7 @@ import Telemetry
     func removedFromCluster()
     /// Called when a master has admitted this node, which overrides an earlier removal.
     func admittedToCluster()
+    func refusedAsCopy(_ why: String)
 }
 
 /// The role of a node that has a leader, or looks for one.

@@ -94,7 +94,8 @@ package import Snapshots
         hasLoggedFutileRebuild = false
         snapshot.clearRetryDelay()
         if !isAutomatic { snapshot.skipQueue() }
-        if context.directory.state.inDoubtWritesEnd != nil {
+        let isForked: Bool = if case .gone(let reason) = slave.link.state { reason.contains(SnapshotPolicy.unknownTransactionPhrase) } else { false }
+        if context.directory.state.inDoubtWritesEnd != nil || isForked {
             slave.rebuildDivergedDatabase(why)
         } else {
             let applied = slave.replica.isReconciled ? context.appliedPosition.value : .start

@@ -37,6 +37,10 @@ package struct Diagnosis: Sendable {
     package init(
         _ cluster: ClusterOverview, inspections: [Int: Inspection], clockOffsetsMs: [Int: Int], sharedKeys: [String]
     ) {
+        guard !cluster.isReportedByOutsider else {
+            add("node", [cluster.reportedBy], cluster.verdict, "Run ddbnode doctor on a member of the cluster.")
+            return
+        }
         checkConnections(cluster, inspections)
         checkHealth(cluster, inspected: Set(inspections.keys))
         let stores = inspections.filter { cluster.member($0.key)?.isWitness == false }
@@ -83,11 +87,21 @@ package struct Diagnosis: Sendable {
     }
 
     private mutating func checkHealth(_ cluster: ClusterOverview, inspected: Set<Int>) {
+        if cluster.isMajorityLost {
+            add(
+                "majority", [],
+                "Too few voters answer to elect a master. The others may have one that node \(cluster.reportedBy) does not see.",
+                cluster.lostSiteNote
+                    ?? "Bring them back. Only if they are lost and fenced, run ddbnode promote --force.")
+        }
         for node in cluster.members where node.state != nil || !node.isLinked {
             if let problem = node.problem {
-                let fix =
-                    node.state == nil
-                    ? "Start it, or run ddbnode remove \(node.id) if it is lost." : Self.troubleshooting
+                // Only a master removes a node.
+                let absent: String =
+                    cluster.master == nil
+                    ? "Start it, or restore the network to it."
+                    : "Start it, or run ddbnode remove \(node.id) if it is lost."
+                let fix = node.state == nil ? absent : Self.troubleshooting
                 add(
                     "node", [node.id],
                     "Node \(node.id) \(problem)." + (node.ownProblems.isEmpty ? "" : " " + node.ownProblems),

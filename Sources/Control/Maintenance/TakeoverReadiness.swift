@@ -40,6 +40,11 @@ struct TakeoverReadiness {
                     "rotation", "Node \(node) accepts more than one secret, because a rotation has not finished.",
                     "Run ddbnode rotate secret again.")
             },
+            facts[.obstacle, "other-secret"].map {
+                finding(
+                    "secret", "A reload or restart would cut node \(node) off, because \($0).",
+                    "Copy the secret from a node without this finding, and correct the tool that has replaced it.")
+            },
             facts[.obstacle, "secret"].map {
                 finding(
                     "secret", "The configuration of node \(node) still has the secret from before a rotation.",

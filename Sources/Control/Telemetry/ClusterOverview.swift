@@ -85,6 +85,8 @@ package struct ClusterOverview: Equatable, Sendable {
     package var gateways: [GatewayStatus] = []
     package var hasAutomaticFailover: Bool = false
     package var requiredCopies: Int?
+    /// Whether the node that answered has reason to believe that only a forced promotion can restore writes.
+    package var isMajorityLost: Bool = false
     /// The member list's `replication.acks`. It is nil if the master or the node that answered has a release before 0.4.0.
     package var acks: CommitAcks?
     package var preferredSite: String?
@@ -97,6 +99,8 @@ package struct ClusterOverview: Equatable, Sendable {
     }
 
     package var master: Member? { members.first(where: \.isMaster) }
+    /// Whether the node that answered has no part in the cluster, so that the others' silence means nothing.
+    package var isReportedByOutsider: Bool { [.removed, .copy].contains(member(reportedBy)?.state) }
     package func member(_ id: Int) -> Member? { members.first { $0.id == id } }
 
     /// Returns the members with this address, else those with this host, else those whose host name begins with this label.
@@ -118,7 +122,7 @@ package struct ClusterOverview: Equatable, Sendable {
             ("cluster", .text(name)), ("health", .text(healthName)), ("verdict", .text(verdict)), ("master", .number(master?.id)),
             ("failures_tolerated", .number(failuresTolerated)), ("failover_paused", .boolean(isFailoverPaused)), ("reported_by", .number(reportedBy)),
             ("automatic_failover", .boolean(hasAutomaticFailover)), ("required_copies", .number(requiredCopies)),
-            ("preferred_site", .text(preferredSite)), ("acks", .text(acks?.word)),
+            ("preferred_site", .text(preferredSite)), ("acks", .text(acks?.word)), ("majority_lost", .boolean(isMajorityLost)),
         ]
     }
 
@@ -155,6 +159,7 @@ package struct ClusterOverview: Equatable, Sendable {
         isFailoverPaused = own["failover_paused"] == "true"
         hasAutomaticFailover = own["automatic_failover"] == "true"
         requiredCopies = own["required_copies"].flatMap { Int($0) }
+        isMajorityLost = own["majority_lost"] == "true"
         acks = own["acks"].flatMap { CommitAcks(word: $0) }
         preferredSite = own["preferred_site"]
         settingsNotes = rows.filter { $0.count == 3 }.compactMap { row in

@@ -31,8 +31,21 @@ package struct ClusterSummary: Sendable {
 
     private func isLinked(_ id: Int) -> Bool { masterReport?.linkedNodeIDs.split(separator: " ").contains("\(id)") == true }
 
+    /// A node can have the list without itself before a master has refused it.
+    private var isRemoved: Bool {
+        localReport.state == .removed || configuration.isKnown && !configuration.members.contains { $0.id.rawValue == localReport.id }
+    }
+
+    /// Whether no node that answers hears a master, and they are too few to elect one. A node that is no member cannot know that.
+    private var isMajorityLost: Bool {
+        guard configuration.isKnown, !isRemoved, localReport.state != .copy else { return false }
+        return masterReport == nil && !reports.contains { $0.isInContactWithMaster || $0.state == .takingOver }
+            && configuration.voters.count { report(Int($0.rawValue)) != nil } < configuration.majoritySize
+    }
+
     package var healthVerdict: (level: HealthLevel, explanation: String) {
-        if localReport.state == .removed { return (.critical, "This node was removed from the cluster, and knows nothing of it: ask another.") }
+        if isRemoved { return (.critical, "This node was removed from the cluster, and knows nothing of it: ask another.") }
+        if localReport.state == .copy { return (.critical, "This node is a copy of a member, and knows nothing of the cluster: ask another.") }
         let reached = configuration.voters.count { report(Int($0.rawValue)) != nil }
         guard let masterReport else {
             if let next = reports.first(where: { $0.state == .takingOver }) { return (.critical, "Writes wait: node \(next.id) takes over.") }
@@ -64,7 +77,9 @@ package struct ClusterSummary: Sendable {
         guard let node = report(id) else {
             return isLinked(id) ? "follows the master, but does not answer node \(localReport.id)" : "does not answer"
         }
-        if node.state == .removed { return "was removed from the cluster" }
+        if node.state == .removed || id == localReport.id && isRemoved { return "was removed from the cluster" }
+        if node.state == .copy { return "is only a copy" }
+        if node.state == .diskStalled { return "has a disk that completes no write" }
         if node.state == .takingOver { return "takes over as master" }
         if node.state == .takingSnapshot { return "is being built from a snapshot" }
         if node.databaseUnresponsiveMs > Self.silenceThresholdMs { return "has a database that does not answer" }
@@ -89,7 +104,7 @@ package struct ClusterSummary: Sendable {
             node.site = member.map { sites.site(of: $0.id) } ?? ""
             node.isNonVoter = member.map { $0.kind == .learner && sites.nonVoters.contains($0.id) } ?? false
             guard let report = report(id) else { return node }
-            node.state = report.state
+            node.state = id == localReport.id && isRemoved ? .removed : report.state
             node.isMaster = id == masterReport?.id
             node.isServing = report.isServing
             node.applied = Position(list: report.appliedPosition)
@@ -114,6 +129,7 @@ package struct ClusterSummary: Sendable {
 
         overview.hasAutomaticFailover = masterReport?.hasAutomaticFailover ?? false
         overview.requiredCopies = masterReport?.requiredCopies
+        overview.isMajorityLost = isMajorityLost
         overview.acks = configuration.policy.acks.last
         overview.preferredSite = sites.preferredSite
         overview.settingsNotes = SettingsSummary.notes(reports)

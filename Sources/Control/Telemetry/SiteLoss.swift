@@ -42,11 +42,9 @@ extension ClusterOverview {
     }
 
     /// Names the way out if the cluster has no master because a whole site is unreachable.
-    var lostSiteNote: String? {
+    package var lostSiteNote: String? {
         let lost: [String] = siteNames.filter { site in members.allSatisfy { $0.site != site || $0.state == nil } }
-        guard master == nil, !lost.isEmpty, 2 * members.count(where: { $0.votes && $0.state != nil }) <= members.count(where: \.votes) else {
-            return nil
-        }
+        guard isMajorityLost, !lost.isEmpty else { return nil }
         return "No node of site \(lost.joined(separator: " or ")) answers. Only if that is lost and fenced, run ddbnode promote --force --site-lost."
     }
 

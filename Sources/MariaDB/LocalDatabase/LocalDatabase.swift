@@ -43,7 +43,8 @@ package import NodeConfig
         readerConnection = ControlConnection(loop)
         unloggedConnection = ControlConnection(loop, isLogged: false)
         control.linkedConnections += [indexConnection, readerConnection, unloggedConnection]
-        probe = DatabaseProbe(loop, paths: [directory, directory + "/mariadb"], silentAfterMs: settings.failover.activeDatabaseTimeoutMs)
+        probe = DatabaseProbe(
+            loop, paths: [directory, directory + "/mariadb"], applied: appliedPosition, silentAfterMs: settings.failover.activeDatabaseTimeoutMs)
     }
 
     package var isUp: Bool { server?.endpoint != nil }

@@ -2,12 +2,14 @@
 package enum MemberState: Hashable, Sendable, CustomStringConvertible {
     case serving, starting, stopping, removed, streaming, catchingUp, voting, away, unknown, joining, rejoining, takingOver, applyFailed
     case takingSnapshot, needsSnapshot, refused, journalFailed, databaseDown, databaseFailed, databaseSilent, diskFull
+    case diskStalled, copy
     /// A state that this release does not know, reported by a node that runs a newer one.
     case other(String)
 
     private static let knownStates: [MemberState] = [
         .serving, .starting, .stopping, .removed, .streaming, .catchingUp, .voting, .away, .unknown, .joining, .rejoining, .takingOver,
         .applyFailed, .takingSnapshot, .needsSnapshot, .refused, .journalFailed, .databaseDown, .databaseFailed, .databaseSilent, .diskFull,
+        .diskStalled, .copy,
     ]
     private static let byName: [String: MemberState] = Dictionary(uniqueKeysWithValues: knownStates.map { ($0.description, $0) })
 
@@ -36,6 +38,8 @@ package enum MemberState: Hashable, Sendable, CustomStringConvertible {
         case .databaseFailed: "database-failed"
         case .databaseSilent: "database-silent"
         case .diskFull: "disk-full"
+        case .diskStalled: "disk-stalled"
+        case .copy: "copy"
         case .other(let name): name
         }
     }

@@ -66,7 +66,7 @@ package struct NodeFacts: Sendable, Equatable {
     /// On a gateway: the reason why it cannot serve a new client now, as a sentence.
     package var gatewayProblem: String? {
         if gateway?.isDraining == true { return "This gateway is stopping." }
-        return masterAddress == nil ? "Not serving: \(noMasterReason)." : nil
+        return masterAddress == nil ? "Not serving: \(noMasterReason)." : gateway?.sessionObstacle.map { "New sessions fail: \($0)." }
     }
 
     /// The master's address for messages: `host:port`, or `-`.
@@ -81,6 +81,8 @@ package struct GatewayFacts: Sendable, Equatable {
     package var reachableNodeCount: Int = 0
     /// Whether the last master has a successor, which has not admitted the gateway yet.
     package var isFormerMasterReplaced: Bool = false
+    /// The reason why new sessions fail although the link to the master works.
+    package var sessionObstacle: String?
     package var isDraining: Bool = false
 
     package init(instance: String) { self.instance = instance }

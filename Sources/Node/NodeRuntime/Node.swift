@@ -80,6 +80,10 @@ import TableChecksums
     private(set) lazy var splitParty: SplitParty = SplitParty(
         context: context, elections: elections, role: { [unowned self] in roles.current },
         storeList: { [unowned self] list throws(SystemError) in try members.store(list) })
+    private(set) lazy var copyGuard: CopyGuard = CopyGuard(context) { [unowned self] in
+        clients.nodeChanged()
+        if roleController.hasStarted, (try? process?.restart()) == nil { fail(copyGuard.refusal?.messageText ?? "") }
+    }
     private(set) lazy var splitClaimant: SplitClaimant = SplitClaimant(splitParty) { [unowned self] in clients }
     private(set) lazy var splitResponder: SplitResponder = SplitResponder(splitParty) { [unowned self] in clients.nodeChanged() }
 
@@ -118,7 +122,7 @@ import TableChecksums
     /// Applies the settings that can change while the node runs.
     private func apply(_ new: NodeSettings) {
         context.reload(new)
-        if backup.retireIfOutdated() { backup = BackupService(context, delegate: self) }
+        if backup.retireIfOutdated() { backup = BackupService(context, delegate: self, replacing: backup) }
         clients.reloadSettings()
         database.renewClientConnections()
     }
@@ -136,6 +140,8 @@ import TableChecksums
             verifySchedule.tick(slaves: database.settingsDuty == .master ? roles.current.master?.slaves.profiles : nil)
             if !clients.sharedState.replicas.sortedByServerID.isEmpty { context.replicationLog.recordBinlogUse() }
             leaderSearch.tick()
+            copyGuard.tick()
+            configuration.tick()
             siteHandover.tick()
             addressBook.tick(hosts: hostsInUse)
             context.warnIfCertificateExpires()
@@ -262,6 +268,7 @@ extension Node: BackupDelegate {
         }
     }
     var logHistory: LogHistory? { roles.current.logHistory }
+    var inheritedLogEnd: Position? { roles.current.master?.inheritedLogEnd }
     var nodeStatuses: [NodeStatus] { roles.nodes() }
     var liveMaster: NodeID? { roles.liveMaster }
     var allReadRepositoryFormat2: Bool { roles.current.master?.clusterVersion ?? .initial >= .withRepositoryFormat2 }
@@ -282,6 +289,7 @@ extension Node: SlaveDelegate {
     var divergedNodes: Set<NodeID> { verifier.knownDifferences.nodes }
     var differencesText: String? { verifier.knownDifferences.abridgedText }
     func removedFromCluster() { members.removedByMaster() }
+    func refusedAsCopy(_ why: String) { copyGuard.retire(because: why) }
     func admittedToCluster() { members.admittedByMaster() }
 }
 

@@ -68,6 +68,9 @@ import Telemetry
         mysqlAddress.map { $0.isWildcard ? NodeAddress(host: NodeAddress(context.advertisedAddress)?.host ?? $0.host, port: $0.port) : $0 }
     }
 
+    /// The reason why this node has no part in the cluster that serves.
+    private var absenceError: ReplyError? { node.copyGuard.refusal ?? membership.removalError ?? node.splitResponder.exclusionError }
+
     var servesReads: Bool { supervisor.isServing && context.probe.healthProblem == nil }
 
     // MARK: Sessions
@@ -90,7 +93,7 @@ import Telemetry
         facts.writeRefusal = roles.current.activeRole?.writeRefusal ?? node.importKeeper.writeRefusal
         facts.formerMasterHeardMs = elections.formerLeaderHeardMs
         facts.dataRefusal =
-            context.isWitness ? .witnessRefusal(master: roles.masterDescription) : membership.removalError ?? node.splitResponder.exclusionError
+            context.isWitness ? .witnessRefusal(master: roles.masterDescription) : absenceError
         facts.delaysWrites = roles.isSwitchingOver || node.splitClaimant.delaysWrites
         facts.isStopping = context.isStopping
         facts.isDatabaseUp = context.database.isUp
@@ -177,7 +180,7 @@ import Telemetry
     // MARK: Health
 
     var health: Health {
-        if let refusal = membership.removalError ?? node.splitResponder.exclusionError { return .problem("Not serving: \(refusal.messageText).") }
+        if let refusal = absenceError { return .problem("Not serving: \(refusal.messageText).") }
         let own = roleIndependentProblems
         let role = roleHealth
         let all = own + [role.problem ?? (own.isEmpty ? roles.current.follower?.clusterProblem : nil)].compactMap { $0 }
@@ -195,7 +198,8 @@ import Telemetry
         // A dropped witness finds no master either, but must not advise a second forced promotion.
         let masterSearch: String? = node.splitResponder.droppedWitnessProblem ?? leaderSearch.healthProblem
         let cluster: [String?] = [
-            membership.duplicateClusterProblem, clients.sharedState.shortageMessage, node.splitClaimant.healthProblem,
+            membership.duplicateClusterProblem, node.copyGuard.healthProblem, node.configuration.secretProblem, clients.sharedState.shortageMessage,
+            node.splitClaimant.healthProblem,
             node.splitResponder.healthProblem, masterSearch,
         ]
         let services: [String?] = [
@@ -257,6 +261,7 @@ extension NodeReporter: MonitoredNode {
         report.epoch = Int(clamping: elections.epoch.rawValue)
         report.role = roles.reportedRole
         report.state = context.isStopping ? .stopping : isRemoved ? .removed : probe.healthProblem?.memberState ?? own?.state ?? .starting
+        if context.directory.state.isCopy { report.state = .copy }
         let health = self.health
         report.version = "\(DDBVersion.text) (\(buildCommit))"
         report.databaseVersion = supervisor.version == "-" ? "" : supervisor.version

@@ -40,6 +40,7 @@ import Snapshots
     var repositoryTester: RepositoryTester { get }
     var configuration: ConfigurationKeeper { get }
     var importKeeper: ImportKeeper { get }
+    var copyGuard: CopyGuard { get }
     var splitParty: SplitParty { get }
     var splitClaimant: SplitClaimant { get }
     var splitResponder: SplitResponder { get }

@@ -15,6 +15,8 @@ package enum PeerRequest: Equatable, Sendable {
     case admin(line: String, operatorName: String)
     /// The sender's copy of the cluster's configuration. The receiver merges it with its own, and responds with the result.
     case configuration(String)
+    /// The random name of the sending process. A node with the same data directory responds with that of its own process.
+    case identify(String)
 
     /// The version changes only if the meaning of an existing request or response does.
     package static let version = 1
@@ -25,6 +27,7 @@ package enum PeerRequest: Equatable, Sendable {
         case .kill(let request): request.fields
         case .processes: ["processes"]
         case .configuration(let text): ["configuration", text]
+        case .identify(let instance): ["identify", instance]
         case .admin(let line, let name): ["admin", line, name]
         case .monitoring(let request): request.fields
         case .verify(let request): request.wireFields
@@ -39,6 +42,7 @@ package enum PeerRequest: Equatable, Sendable {
             case "kill": SessionKill(fields).map { .kill($0) }
             case "processes": .processes
             case "configuration" where fields.count == 2: .configuration(fields[1] ?? "")
+            case "identify" where fields.count == 2: .identify(fields[1] ?? "")
             case "admin" where fields.count == 3: .admin(line: fields[1] ?? "", operatorName: fields[2] ?? "")
             case "report", "samples", "events", "digests", "sessions", "pause", "resume", "incident", "acknowledge":
                 MonitoringRequest(fields).map { .monitoring($0) }

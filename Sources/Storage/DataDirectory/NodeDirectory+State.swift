@@ -41,6 +41,9 @@ extension NodeDirectory {
         /// On the side of a forced promotion, a position up to which no client has written there.
         package var unwrittenThrough: Position?
         package var cutOffWrites: CutOffWrites?
+        package var sentLimits: SentLimits = SentLimits()
+        /// Whether this data directory has run at the same time as the one that it was copied from.
+        package var isCopy: Bool = false
         /// The master for which an operator has paused failover. No other node campaigns unless it is asked to.
         package var failoverPausedFor: NodeID?
         /// On a witness, the nodes that it may vote for.
@@ -68,6 +71,7 @@ extension NodeDirectory.State {
         ]
         let afterSplit: [String?] = [
             undonePromotion.map { "undone=\($0.serverID)" }, unwrittenThrough.map { "unwritten=\($0)" }, cutOffWrites.map { "cutoff=\($0.text)" },
+            sentLimits == SentLimits() ? nil : "sent=\(sentLimits.text)", isCopy ? "copy=yes" : nil,
         ]
         return (["uuid=\(uuid)", "role=\(role.rawValue)", "cluster=\(clusterName)"] + (known + afterSplit).compactMap { $0 }).map { $0 + "\n" }
             .joined()
@@ -116,6 +120,8 @@ extension NodeDirectory.State {
         undonePromotion = try value("undone") { UInt32($0).flatMap(WriterID.init(server:)) }
         unwrittenThrough = try position("unwritten")
         cutOffWrites = try value("cutoff") { CutOffWrites(text: $0) }
+        sentLimits = try value("sent") { SentLimits(text: $0) } ?? SentLimits()
+        isCopy = try flag("copy")
         failoverPausedFor = try value("paused") { NodeID($0) }
         inSyncRecord = try value("insync") { InSyncRecord(text: String($0)) }
     }

@@ -192,6 +192,11 @@ package import SystemIO
         if state.hasPartialBinlog != hasPartialBinlog { try store { $0.hasPartialBinlog = hasPartialBinlog } }
     }
 
+    /// A limit must be lifted on disk before the slave receives anything beyond it.
+    package func store(_ limits: SentLimits) throws(SystemError) { if state.sentLimits != limits { try store { $0.sentLimits = limits } } }
+
+    package func storeIsCopy() throws(SystemError) { try store { $0.isCopy = true } }
+
     package func storeRemoved(_ isRemoved: Bool) throws(SystemError) { try store { $0.isRemoved = isRemoved } }
 
     /// Records that a member list exists, so that a missing file is an error from now on.

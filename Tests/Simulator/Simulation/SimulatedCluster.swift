@@ -83,7 +83,9 @@ package final class SimulatedCluster {
                 id: NodeID(rawValue: UInt32(place + 1)) ?? .unassigned, uuid: "u\(place)", address: Self.address(place),
                 kind: place == witness ? .witness : place < voters ? .voter : .learner)
         }
-        let configuration = Configuration(stamp: ConfigurationStamp(epoch: .first, version: 1), members: members)
+        // In the other scenarios, the nodes have just been upgraded from a release whose lists have no policy.
+        let policy: QuorumPolicy = QuorumPolicy(acks: options.scenario == .sites && !breaks(.acksJudgedAlone) ? [usualAcks] : [])
+        let configuration = Configuration(stamp: ConfigurationStamp(epoch: .first, version: 1), members: members, policy: policy)
         for (place, member) in members.enumerated() {
             add(Folder(uuid: member.uuid, isWitness: place == witness, id: member.id, list: MemberList(configuration)))
         }

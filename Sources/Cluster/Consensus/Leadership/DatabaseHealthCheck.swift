@@ -1,4 +1,4 @@
-/// Tracks whether a node's database is healthy: it responds, and its disk has free space.
+/// Tracks whether a node's database is healthy: it responds, and its disk completes writes and has free space.
 ///
 /// Time is measured in the caller's ticks, so that a stall of the node itself is not mistaken for a database failure.
 package struct DatabaseHealthCheck: Sendable {
@@ -7,6 +7,8 @@ package struct DatabaseHealthCheck: Sendable {
         case unresponsive(ms: Int)
         /// Only this many bytes are free on the database's disk, so the next write fails or blocks.
         case diskFull(freeBytes: UInt64)
+        /// Neither the probe's write nor a transaction has completed for this long.
+        case diskStalled(ms: Int)
     }
 
     package static let tickMs = 500
@@ -20,6 +22,7 @@ package struct DatabaseHealthCheck: Sendable {
     package var responseTimeoutMs: Int?
     private var unansweredTicks = 0
     private var lowDiskTicks = 0
+    private var stalledTicks: Int = 0
     private var freeBytes: UInt64?
 
     package init(silentAfterMs: Int?) { self.responseTimeoutMs = silentAfterMs }
@@ -29,7 +32,9 @@ package struct DatabaseHealthCheck: Sendable {
     /// - Parameters:
     ///   - isAnswered: Whether every probe has received a response. An error counts as a response.
     ///   - freeBytes: The free space on the database's disk, or nil if unknown.
-    package mutating func recordTick(isAnswered: Bool, freeBytes: UInt64?) {
+    ///   - isDiskProgressing: Whether the probe's last write has ended, or a transaction has since the last tick.
+    package mutating func recordTick(isAnswered: Bool, freeBytes: UInt64?, isDiskProgressing: Bool = true) {
+        stalledTicks = isDiskProgressing ? 0 : stalledTicks + 1
         unansweredTicks = isAnswered ? 0 : unansweredTicks + 1
         self.freeBytes = freeBytes
         let limit = lowDiskTicks > 0 ? Self.diskRecoveredAtBytes : Self.diskFullBelowBytes
@@ -40,6 +45,9 @@ package struct DatabaseHealthCheck: Sendable {
     package var currentProblem: Trouble? {
         let silentMs = unansweredTicks * Self.tickMs
         if let responseTimeoutMs, unansweredTicks > 0, silentMs >= responseTimeoutMs { return .unresponsive(ms: silentMs) }
+        // A busy disk can take seconds for one write, so it gets twice the time.
+        let stalledMs: Int = stalledTicks * Self.tickMs
+        if let responseTimeoutMs, stalledTicks > 0, stalledMs >= 2 * responseTimeoutMs { return .diskStalled(ms: stalledMs) }
         guard let freeBytes, lowDiskTicks * Self.tickMs >= Self.diskFullDelayMs else { return nil }
         return .diskFull(freeBytes: freeBytes)
     }

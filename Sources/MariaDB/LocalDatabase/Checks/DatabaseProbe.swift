@@ -5,7 +5,7 @@ package import EventLoop
 import Glibc
 package import MariaDBConnector
 
-/// Periodically pings the database over a dedicated connection, and checks its free disk space.
+/// Periodically pings the database over a dedicated connection, and checks that its disks complete a write and have free space.
 @LoopActor package final class DatabaseProbe {
     private static let diskCheckQueue = DispatchQueue(label: "ddbnode.disk-room")
 
@@ -18,6 +18,10 @@ package import MariaDBConnector
     private var isPingAnswered = true
     private var pingSentMs = 0
     private var isCheckingDisk = false
+    private var tickCount: Int = 0
+    private let appliedPosition: AppliedPosition
+    private var lastApplied: Position = .start
+    private var probeFiles: [DiskProbeFile] = []
     /// The space on the fullest of the database's disks. Nil until the database has been up.
     package private(set) var diskSpace: DiskSpace?
 
@@ -25,7 +29,8 @@ package import MariaDBConnector
     package var onChecked: (@LoopActor () -> Void)?
 
     /// - Parameter paths: directories whose disks the database writes to; those that don't exist are left out.
-    package init(_ loop: EventLoop, paths: [String], silentAfterMs: Int?) {
+    package init(_ loop: EventLoop, paths: [String], applied: AppliedPosition, silentAfterMs: Int?) {
+        appliedPosition = applied
         self.loop = loop
         self.watchedDirectories = paths
         connection = ControlConnection(loop)
@@ -48,6 +53,8 @@ package import MariaDBConnector
         isPingAnswered = true
         healthCheck = DatabaseHealthCheck(silentAfterMs: healthCheck.responseTimeoutMs)
         connection.setTarget(target)
+        // A snapshot replaces the database's directory.
+        probeFiles = isUp ? watchedDirectories.map(DiskProbeFile.init) : []
         loop.cancel(timer)
         if isUp { scheduleTick() }
     }
@@ -55,7 +62,11 @@ package import MariaDBConnector
     private func scheduleTick() { timer = loop.after(milliseconds: DatabaseHealthCheck.tickMs) { [weak self] in self?.tick() } }
 
     private func tick() {
-        healthCheck.recordTick(isAnswered: isPingAnswered, freeBytes: diskSpace?.freeBytes)
+        let applied: Position = appliedPosition.value
+        healthCheck.recordTick(
+            isAnswered: isPingAnswered, freeBytes: diskSpace?.freeBytes, isDiskProgressing: !isCheckingDisk || applied != lastApplied)
+        lastApplied = applied
+        tickCount += 1
         sendPing()
         checkDiskSpace()
         onChecked?()
@@ -69,13 +80,15 @@ package import MariaDBConnector
         connection.query("DO 0") { [weak self] _ in self?.isPingAnswered = true }
     }
 
-    /// Reads the free space off the loop, because a file system can block too.
+    /// Reads the free space, and writes every other time. That happens off the loop, because a file system can block too.
     private func checkDiskSpace() {
         guard !isCheckingDisk else { return }
         isCheckingDisk = true
         let paths = watchedDirectories
+        let files: [DiskProbeFile] = tickCount.isMultiple(of: 2) ? probeFiles : []
         loop.run(on: Self.diskCheckQueue) {
-            paths.compactMap(Self.diskSpace).min { $0.freeBytes < $1.freeBytes }
+            for file in files { file.write() }
+            return paths.compactMap(Self.diskSpace).min { $0.freeBytes < $1.freeBytes }
         } done: { [weak self] space in
             self?.isCheckingDisk = false
             self?.diskSpace = space
@@ -94,6 +107,7 @@ extension DatabaseHealthCheck.Trouble {
         switch self {
         case .unresponsive(let ms): "the database has not answered for \(ms / 1000) s, although its process is running"
         case .diskFull(let bytes): "the disk of the database is full (\(bytes >> 10) KiB left); free up space on it"
+        case .diskStalled(let ms): "the disk of the database has completed no write for \(ms / 1000) s"
         }
     }
 
@@ -102,6 +116,7 @@ extension DatabaseHealthCheck.Trouble {
         switch self {
         case .unresponsive: .databaseSilent
         case .diskFull: .diskFull
+        case .diskStalled: .diskStalled
         }
     }
 }

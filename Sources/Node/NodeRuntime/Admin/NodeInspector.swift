@@ -84,6 +84,7 @@ import SystemIO
         facts[.isDiskLow] = context.probe.diskSpace.map { $0.isLow(freeBytesMin: settings.limits.diskFreeBytesMin) ? 1 : 0 }
         facts[.configurationVersion] = context.clusterConfiguration.version
         facts[.obstacle, "restart"] = keeper.obstacleToRestart
+        facts[.obstacle, "other-secret"] = (try? keeper.resolve(context.clusterConfiguration)).flatMap { keeper.secretMismatch($0.settings.cluster) }
         if let own = try? keeper.resolver.source.load().get().settings.cluster.secret, own.bytes != settings.cluster.secret?.bytes,
             case let copy = CredentialRotation.copyPath(in: context.directory.path), FileIO.exists(copy)
         {

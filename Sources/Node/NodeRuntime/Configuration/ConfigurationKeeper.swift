@@ -13,6 +13,8 @@ import Telemetry
 @LoopActor final class ConfigurationKeeper {
     let resolver: SettingsResolver
     private(set) var report: ConfigReport = ConfigReport(version: 0, settings: [], reloadError: nil)
+    /// A message for `health`, while a reload has left the configured secret out.
+    private(set) var secretProblem: String?
     private(set) var summary: SettingsSummary = SettingsSummary()
 
     private let context: NodeContext
@@ -80,9 +82,32 @@ import Telemetry
         return isSameNode ? nil : "cluster.name, id or role do not match its data directory"
     }
 
-    @discardableResult func reload(by cause: String) throws(ReplyError) -> AdminResult {
-        let new: SettingsResolver.Resolved
+    /// The reason why the configured secret would cut this node off from the others, or nil if it would not.
+    func secretMismatch(_ new: ClusterSettings) -> String? {
+        let running: ClusterSettings = context.settings.cluster
+        guard running.secret != nil, new.validSecrets.isDisjoint(with: running.validSecrets) else { return nil }
+        return "\(new.secretFile ?? "cluster.secret") has another secret than the one with which the node runs"
+    }
+
+    /// Call this once a second.
+    func tick() {
+        guard secretProblem != nil, let new = try? resolve(configuration), secretMismatch(new.settings.cluster) == nil else { return }
+        secretProblem = nil
+    }
+
+    /// - Parameter replacesSecret: whether an operator has asked for the reload of this node's own files. Any other reload keeps a secret that works.
+    @discardableResult func reload(by cause: String, replacesSecret: Bool = false) throws(ReplyError) -> AdminResult {
+        var new: SettingsResolver.Resolved
         do throws(ConfigurationFailure) { new = try resolve(configuration) } catch { throw refuseReload(error.description) }
+        secretProblem = nil
+        if let mismatch = secretMismatch(new.settings.cluster) {
+            context.log.warning(
+                replacesSecret ? "loading a secret that the other nodes may not have" : "the secret was not reloaded", ["why": mismatch])
+            if !replacesSecret {
+                secretProblem = "A reload or restart would cut this node off, because \(mismatch). Put the cluster's secret there."
+                new.loaded.settings.cluster = context.settings.cluster
+            }
+        }
         do throws(ClientCertificates.Problem) { try context.loadCertificates(new.settings.tls) } catch { throw refuseReload(error.description) }
         let difference: (changed: [String], fixed: [String]) = NodeSettings.changedKeys(from: context.settings, to: new.settings)
         let changed: String = AdminResult.commaSeparated(difference.changed)
@@ -141,4 +166,8 @@ import Telemetry
         }
         _ = try? reload(by: "the cluster's configuration")
     }
+}
+
+extension ClusterSettings {
+    fileprivate var validSecrets: Set<[UInt8]> { Set(([secret, formerSecretFile?.secret].compactMap(\.self) + acceptedSecrets).map(\.bytes)) }
 }

@@ -108,6 +108,7 @@ import TextFrontEnd
         if nowMs - lastReportMs >= MasterLocator.reportIntervalMs {
             sendReport()
             logMissingMaster()
+            checkNewSessions()
             addressBook.tick(hosts: Set(links.keys.map(\.host)))
             log.flushSuppressedLines()
         }
@@ -118,6 +119,19 @@ import TextFrontEnd
         lastReportMs = EventLoop.nowMs()
         let report: GatewayMessage.Report = report
         for link in links.values { link.send(.report(report)) }
+    }
+
+    /// The links were opened long ago, so they do not show whether a new connection can be.
+    private func checkNewSessions() {
+        // A session needs one descriptor for its client and one for the master.
+        let descriptors: [Int32] = (0..<2).map { _ in open("/dev/null", O_RDONLY | O_CLOEXEC) }
+        if descriptors.contains(-1), errno == EMFILE || errno == ENFILE { clients.reportShortage(of: .descriptors) }
+        for descriptor in descriptors where descriptor >= 0 { close(descriptor) }
+        let obstacle: String? =
+            clients.sharedState.lacksDescriptors ? "this gateway has no descriptor left; raise its open-files limit" : clients.sharedState.dialFailure
+        guard obstacle != own.sessionObstacle else { return }
+        own.sessionObstacle = obstacle
+        clients.nodeChanged()
     }
 
     private func logMissingMaster() {
@@ -204,6 +218,7 @@ import TextFrontEnd
         guard locator.master != master else { return }
         if master != nil { formerMasterHeardMs = masterHeardMs }
         master = locator.master
+        clients.sharedState.recordDial(failure: nil)
         clients.nodeChanged()
         // A master that hands over still answers on its connections, so they stay until its successor is known.
         guard let master else { return }
@@ -253,7 +268,9 @@ extension Gateway: SessionDelegate, AdminHandler, PeerConnectionHandler {
 
     func perform(_ command: AdminCommand, for sender: AdminSender, done: @escaping Done) {
         guard command == .status else { return done(.failure(Self.noDatabase)) }
-        let health: Health = facts.gatewayProblem.map { .problem($0) } ?? .healthy("this gateway forwards to the master.")
+        checkNewSessions()
+        let health: Health =
+            (facts.gatewayProblem ?? clients.sharedState.shortageMessage).map { .problem($0) } ?? .healthy("this gateway forwards to the master.")
         let fields: [StatusField] = [
             StatusField("role", "gateway"), StatusField("cluster", settings.cluster.name), StatusField("master", facts.masterDescription),
             StatusField("key", keys.first?.id ?? "-"), StatusField("version", DDBVersion.text),

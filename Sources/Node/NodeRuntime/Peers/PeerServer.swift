@@ -92,8 +92,13 @@ import TableChecksums
         let unknown = Frame.requestFailed(VerifyError.failed("this version does not know that request").wireFields)
         guard let peer = rpcMachine.clientHello, let request = PeerRequest(fields) else { return sendReply(unknown) }
         switch request {
+        case .identify(let instance):
+            guard peer.uuid == node.context.directory.state.uuid else { return sendReply(unknown) }
+            let host: PeerHost = PeerHost(of: channel.descriptor)
+            sendReply(.response(node.copyGuard.answer(instance, at: peer.address == node.context.advertisedAddress ? "\(host)" : peer.address)))
         case .election(let request):
             guard let id = NodeID(rawValue: peer.id) else { return sendReply(unknown) }
+            node.elections.recordPeerAddress(peer)
             let replies: [ElectionReply] =
                 if case .claim(let claim, let list) = request { node.splitResponder.answer(claim, listText: list, from: id, uuid: peer.uuid) } else {
                     node.elections.handleRequest(request, from: id, uuid: peer.uuid)

@@ -44,6 +44,7 @@ import TextFrontEnd
 
     func acceptPeerConnection(_ connection: Connection, version: Int, rest: [UInt8]) {
         guard let channel = makeChannel(connection) else { return }
+        guard !context.directory.state.isCopy else { return channel.close() }
         guard version == PeerRequest.version, !context.isStopping, servers.values.count(where: \.isAuthenticated) < Self.connectionsMax else {
             context.log.warning("a peer connection was refused", ["version": "\(version)"])
             return channel.close()

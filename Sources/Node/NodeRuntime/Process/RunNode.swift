@@ -329,7 +329,7 @@ package func runNode(
             log.notice(message)
             throw ReplyError(.badRequest, message)
         }
-        return try node.configuration.reload(by: cause)
+        return try node.configuration.reload(by: cause, replacesSecret: true)
     }
 }
 

@@ -20,6 +20,7 @@ import Slave
     private var disconnectedSinceMs: Int?
     /// A summary of the last answers, if none came from a leader.
     private var lastAnswers: String?
+    private var lastStatuses: [PeerStatus] = []
 
     init(_ node: any NodeServices, _ members: MembershipKeeper) {
         self.node = node
@@ -66,6 +67,7 @@ import Slave
             elections.sendRequest(other.id, .memberList(context.membership.text)) { _ in }
         }
         let parts = others.map { "node \($0.id) at \($0.address) " + (answers[$0.id]?.map { _ in "does not lead" } ?? "does not answer") }
+        lastStatuses = answers.compactMap { $0.value }
         lastAnswers = parts.joined(separator: ", ")
         context.log.warning("this node finds no master; asking again", ["asked": lastAnswers ?? "-"])
     }
@@ -75,9 +77,22 @@ import Slave
         guard !node.roles.isMaster, let lastAnswers else { return nil }
         // A master was found but refused this node's link. That refusal is reported instead.
         if case .refused? = node.roles.leaderLink?.state { return nil }
+        return "This node finds no master: \(lastAnswers). \(advice)"
+    }
+
+    /// A forced promotion can lose writes, so only a member advises it, and only if no other explanation is known.
+    private var advice: String {
+        let configuration: Configuration = context.membership.configuration
+        guard context.membership.list.configuration.member(context.id) != nil else { return "It has been removed from the cluster." }
+        if let follower = lastStatuses.first(where: \.hasLeader) {
+            return "Node \(follower.id) follows one, so check the network, and that this machine is not a clone of the master's."
+        }
+        guard !configuration.isMajority(Set(lastStatuses.map(\.id) + [context.id])) else {
+            return context.hasAutomaticFailover ? "A majority answers, so see the other nodes' health." : "Run .promote on the most up-to-date node."
+        }
         return """
-            This node finds no master: \(lastAnswers). Bring back the missing nodes, or the network to them: they may have a master that this \
-            node does not see. Only if they are permanently lost, run .promote force on the most up-to-date node.
+            Bring back the missing nodes, or the network to them: they may have a master that this node does not see. Only if they are \
+            permanently lost, run .promote force on the most up-to-date node.
             """
     }
 }

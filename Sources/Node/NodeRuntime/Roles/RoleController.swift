@@ -29,6 +29,7 @@ import Telemetry
     private let database: DatabaseSupervisor
     private let members: MembershipKeeper
     private let changes: MasterChanges
+    private(set) var hasStarted: Bool = false
 
     init(
         _ node: any NodeServices & MasterDelegate & SlaveDelegate, _ database: DatabaseSupervisor, _ members: MembershipKeeper,
@@ -50,7 +51,10 @@ import Telemetry
     // MARK: Starting
 
     /// Begins the role that the node had last, or the configured one.
-    func start() {
+    func start() { node.copyGuard.check { [self] in startRole() } }
+
+    private func startRole() {
+        hasStarted = true
         members.start()
         if context.isWitness { return becomeWitness() }
         guard database.createServer() else { return }
@@ -63,7 +67,12 @@ import Telemetry
             return becomeSlave()
         }
         // Ask the other nodes first, because one may have been promoted while this node was down. Their answers may update the member list.
-        findLaterEpoch { [self] isLater in if isLater || !mayLeadUnelected { becomeSlave() } else { leadUnelected() } }
+        askPeers { [self] found in
+            let begin: @LoopActor () -> Void = { [self] in
+                if found.hasLaterEpoch || !mayLeadUnelected { becomeSlave() } else { leadUnelected(peerLogEnds: found.logEnds) }
+            }
+            if let address = found.newerOwnAddress { node.copyGuard.check(address, then: begin) } else { begin() }
+        }
     }
 
     private func becomeWitness() {
@@ -92,30 +101,46 @@ import Telemetry
         return "it is not a voter, or has heard of a later master"
     }
 
-    private func findLaterEpoch(_ done: @escaping @LoopActor (Bool) -> Void) {
+    private struct PeerFindings {
+        var hasLaterEpoch: Bool = false
+        var logEnds: [NodeID: LogEnd] = [:]
+        /// This node's address in a newer list, if it has another one there.
+        var newerOwnAddress: NodeAddress?
+    }
+
+    private func askPeers(_ done: @escaping @LoopActor (PeerFindings) -> Void) {
         let others = members.otherMembers
         let before = elections.epoch
-        guard !others.isEmpty else { return done(false) }
+        var found: PeerFindings = PeerFindings()
+        guard !others.isEmpty else { return done(found) }
         var left = others.count
-        var isExcluded = false
         for other in others {
             // A node on the other side of a split is not asked. If it is a forced master, its answer still keeps this node from leading.
             let send = context.splitSide.excludes(other.id) ? elections.sendRequest : elections.sendRequestToAnySide
             send(other.id, .peerStatus) { [self] replies in
-                if replies?.memberList.flatMap(Membership.parse).map(context.splitSide.isOutside) == true {
-                    isExcluded = true
-                } else if let epoch = replies?.peerStatus?.epoch, epoch > before {
-                    elections.observeEpoch(epoch)
+                let list: MemberList? = replies?.memberList.flatMap(Membership.parse)
+                if list.map(context.splitSide.isOutside) == true {
+                    found.hasLaterEpoch = true
+                } else if let status = replies?.peerStatus {
+                    if status.epoch > before { elections.observeEpoch(status.epoch) }
+                    found.logEnds[other.id] = status.logEnd
+                }
+                if let theirs = list?.configuration, theirs.stamp > configuration.stamp, let own = theirs.member(context.id),
+                    own.address.description != context.advertisedAddress
+                {
+                    found.newerOwnAddress = own.address
                 }
                 left -= 1
-                if left == 0 { done(isExcluded || elections.epoch > before) }
+                if elections.epoch > before { found.hasLaterEpoch = true }
+                if left == 0 { done(found) }
             }
         }
     }
 
-    private func leadUnelected() {
+    private func leadUnelected(peerLogEnds: [NodeID: LogEnd]) {
         context.replicationLog.syncBinlog()
         guard let master = MasterRole(node, epoch: elections.epoch, takingOver: nil) else { return }
+        master.peerLogEnds = peerLogEnds
         elections.leadWithoutElection()
         roles.enter(.master(master))
         master.begin()

@@ -126,8 +126,12 @@ final class ForwardingExecutor: StatementExecutor, ForwardedConnectionOwner {
                 let environment = this.environment
                 this.connection = try ForwardedConnection(
                     environment.loop, try result.get(), environment.sharedState.encryption, to: "\(master)", this)
+                environment.sharedState.recordDial(failure: nil)
                 this.perform(this.scope.state.forwarding.connected())
             } catch {
+                if master == this.environment.node.masterAddress {
+                    this.environment.sharedState.recordDial(failure: "\(master) can't be reached (\(error))")
+                }
                 this.reportConnectionLoss("\(master): \(error)")
             }
         }

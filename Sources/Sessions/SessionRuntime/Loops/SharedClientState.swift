@@ -30,6 +30,8 @@ package final class SharedClientState: Sendable {
     private let totalRequestBytes = Atomic<Int>(0)
 
     private let shortages = Mutex(ResourceShortages())
+    private static let dialFailureMsMax: Int = 10_000
+    private let lastDialFailure: Mutex<(reason: String, atMs: Int)?> = Mutex(nil)
 
     private let hasSeenTableDamage = Atomic<Bool>(false)
     /// The number of connections that sessions retain only for the diagnostics of their last statement.
@@ -104,6 +106,16 @@ package final class SharedClientState: Sendable {
 
     /// Records a shortage. Returns true if there was no recent one of this kind.
     func reportShortage(of kind: ResourceShortages.Kind) -> Bool { shortages.withLock { $0.record(kind, nowMs: EventLoop.nowMs()) } }
+
+    /// Records the result of an attempt to connect to the master.
+    package func recordDial(failure: String?) { lastDialFailure.withLock { $0 = failure.map { ($0, EventLoop.nowMs()) } } }
+
+    /// The reason why a session has lately failed to connect to the master, unless one has succeeded since.
+    package var dialFailure: String? {
+        lastDialFailure.withLock { $0.flatMap { EventLoop.nowMs() - $0.atMs < Self.dialFailureMsMax ? $0.reason : nil } }
+    }
+
+    package var lacksDescriptors: Bool { shortages.withLock { $0.isRecent(.descriptors, EventLoop.nowMs()) } }
 
     /// Describes the recent shortages in complete sentences. Nil if there were none.
     package var shortageMessage: String? {

@@ -172,7 +172,7 @@ import Testing
             "failover.databaseTimeoutMs", "mysql.multiStatements", "tls.clients", "tls.certificate", "tls.key", "tls.authorities", "tls.revocations",
             "tls.operators", "tls.version", "tls.ciphers", "tls.groups", "log.auditBytesMax", "cluster.secret", "cluster.secretFile",
             "cluster.formerSecretFile", "log.slowMs", "http.tags", "gateway.key", "gateway.keyFile", "http.plainProbes", "database.memoryBytes",
-            "site", "failover.votes", "failover.preferredSite", "failover.preferredSiteWaitMs",
+            "site", "failover.votes", "failover.preferredSite", "failover.preferredSiteWaitMs", "replication.acks",
         ]
         for key in SettingKey.all {
             let section = String(key.path.prefix { $0 != "." })

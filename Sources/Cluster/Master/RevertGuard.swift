@@ -1,0 +1,83 @@
+import ClusterModel
+import Consensus
+import DataDirectory
+import EventLoop
+import LocalDatabase
+import NodeCore
+import NodeLogging
+import Replication
+import SystemIO
+
+/// Keeps a master's `SentLimits`, and stops its writes while a slave has transactions that it has lost.
+@LoopActor final class RevertGuard {
+    private let context: NodeContext
+    /// The limits of the slaves whose links have ended. They find a machine that was reverted together with its memory.
+    private var unstored: [NodeID: GTID] = [:]
+    /// A slave that reports more snapshots than this has replaced its database.
+    private var snapshotCounts: [NodeID: Int] = [:]
+
+    init(_ context: NodeContext) { self.context = context }
+
+    private var limits: SentLimits { context.directory.state.sentLimits }
+
+    /// Call this before the database of a master without an election accepts a write.
+    ///
+    /// - Parameter peerLogEnds: the logs of the members that have answered at this node's start.
+    func resume(after end: Position, as writer: WriterID, peerLogEnds: [NodeID: LogEnd]) throws(SystemError) {
+        guard context.database.isPrivate else { return }
+        var new: SentLimits = limits
+        for member in context.membership.configuration.members where member.id != context.id && member.kind != .witness {
+            new.limit(member.id, to: GTID(domain: 0, server: writer.serverID, sequence: end.sequence))
+            guard let theirs = peerLogEnds[member.id], theirs.epoch == writer.epoch, theirs.sequence > end.sequence else { continue }
+            _ = new.admit(member.id, ends: [GTID(domain: 0, server: writer.serverID, sequence: theirs.sequence)])
+        }
+        try store(new)
+    }
+
+    /// - Parameter last: the last transaction that was passed to the link, if that is known.
+    func linkEnded(of id: NodeID, last: GTID?) { if let last, context.database.isPrivate, !context.hasAutomaticFailover { unstored[id] = last } }
+
+    func slaveJoined(_ id: NodeID, snapshotCount: Int?) throws(SystemError) {
+        guard let snapshotCount else { return }
+        defer { snapshotCounts[id] = snapshotCount }
+        if let known = snapshotCounts[id], snapshotCount > known { try forget(id) }
+    }
+
+    /// A snapshot may have any position. A slave that is known to differ keeps its limit until the snapshot is in use.
+    func slaveTakesSnapshot(_ id: NodeID) throws(SystemError) { if !limits.forked.contains(id) { try forget(id) } }
+
+    /// Returns the reason why the slave cannot follow, or nil if its log holds only what this master has sent.
+    func objection(to id: NodeID, ends: [GTID]) throws(SystemError) -> String? {
+        var new: SentLimits = limits
+        if let last = unstored[id] { new.limit(id, to: last) }
+        let isAdmitted: Bool = new.admit(id, ends: ends)
+        try store(new)
+        unstored[id] = nil
+        return isAdmitted ? nil : "this slave has a transaction \(SnapshotPolicy.unknownTransactionPhrase), because \(Self.advice(id))"
+    }
+
+    /// - Parameter rebuilding: the slaves whose data an operator has given up.
+    func problem(rebuilding: @autoclosure () -> Set<NodeID>) -> String? {
+        guard !limits.forked.isEmpty else { return nil }
+        return limits.forked.subtracting(rebuilding()).filter { context.membership.configuration.member($0) != nil }.min().map(Self.advice)
+    }
+
+    private static func advice(_ id: NodeID) -> String {
+        "the master has lost transactions that it sent to node \(id), as after the return of its machine to a snapshot. To keep them, stop the master "
+            + "and run ddbnode promote --force on node \(id). To give them up, run ddbnode rebuild \(id)"
+    }
+
+    private func forget(_ id: NodeID) throws(SystemError) {
+        var new: SentLimits = limits
+        new.forget(id)
+        try store(new)
+        unstored[id] = nil
+    }
+
+    private func store(_ new: SentLimits) throws(SystemError) {
+        for id in new.forked.subtracting(limits.forked) {
+            context.log.logAndAudit("this master lacks transactions that it has sent", ["node": "\(id)"], as: .error)
+        }
+        try context.directory.store(new)
+    }
+}
