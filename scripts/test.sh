@@ -26,6 +26,8 @@ The default tiers run every feature end to end at least once:
   cluster     the other tests of the suites that extend ClusterTier
   long        the suites that extend LongTier: rare faults and limits; long:SUITE runs one
   faults      Tests/Faults, short: a cluster under faults, and a check of all that clients were told
+  applications
+              Tests/Applications: application-like clients on two gateways through each of their faults; needs root
   generated   Tests/Generated, with fixed seeds: generated schemas and workloads, judged against stock servers; generated:ORACLE runs one oracle
   backup      backups to a directory and to MinIO, under faults, and restores; backup:PART runs one part
   migration   imports from MariaDB, Galera and MySQL, also under kills, and adoptions; migration:PART runs one part
@@ -183,6 +185,11 @@ faults() {
     tail -n 12 .build/test-faults.log
 }
 
+applications() {
+    say "== applications"
+    DDBNODE=$root/.build/debug/ddbnode scripts/test/applications.sh --seed 1
+}
+
 suite() {
     say "== suite"
     DDBNODE=$root/.build/debug/ddbnode SUITE=$root/.build/debug/suite scripts/test/suite.sh --short >.build/test-suite.log ||
@@ -281,7 +288,7 @@ in_memory() {
 
 cd "$root"
 default="lint unit component smoke $default_parts"
-all='lint unit component smoke exhaustive cluster long faults generated backup migration upgrade rig suite drivers capture benchmark options 11.8 release'
+all='lint unit component smoke exhaustive cluster long faults applications generated backup migration upgrade rig suite drivers capture benchmark options 11.8 release'
 all+=' deployment watching fuzz'
 misused() { printf 'test.sh: %s\n\n' "$1" >&2; usage >&2; exit 2; }
 tiers= server= pattern= long_suites= may_skip=yes
@@ -318,7 +325,7 @@ for name in $tiers; do
         lint | smoke | cluster | long | long: | 11.8 | release) ;;
         unit | component | exhaustive | unit:* | component:* | only) compiled+=("$server$name") ;;
         # These measure times or use all cores.
-        backup | migration | backup:faults* | backup:speed | backup:stores-outage | backup:stores-idle | backup:stores-day | migration:faults | deployment | rig* | watching | fuzz) alone+=("$name") ;;
+        backup | migration | backup:faults* | backup:speed | backup:stores-outage | backup:stores-idle | backup:stores-day | migration:faults | deployment | rig* | applications | watching | fuzz) alone+=("$name") ;;
         *) scripted+=("$name") ;;
     esac
     case $name in
@@ -348,7 +355,7 @@ passed=() failed=() skipped=() scratch=$(mktemp -d)
 trap 'end_children $$; rm -rf "$scratch"' EXIT
 # The linter runs while the build fetches and plans.
 if wants lint; then mkdir -p .build; begin lint; fi
-if [ ${#scripted[@]} -gt 0 ] || [[ ${alone[*]} =~ watching|migration|backup || $selection =~ ClusterTests|\ all ]]; then say "== build"; build ddbnode; fi
+if [ ${#scripted[@]} -gt 0 ] || [[ ${alone[*]} =~ applications|watching|migration|backup || $selection =~ ClusterTests|\ all ]]; then say "== build"; build ddbnode; fi
 if wants faults; then build campaign; fi
 if wants suite; then build suite; fi
 if wants benchmark; then build loadgen; fi

@@ -7,7 +7,6 @@ import signal
 import sys
 import time
 from collections import Counter
-from pathlib import Path
 
 from Generated.client import Client
 from ScriptHarness.checks import exit_on_failure, require

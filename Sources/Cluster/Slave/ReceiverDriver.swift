@@ -115,7 +115,11 @@ import Telemetry
             applied: max(context.appliedPosition.value, committed, common == stated ? .start : stated))
         do throws(SystemError) {
             try raiseAlarmIfAcknowledged(match, after: common)
-            if common == stated { try context.directory.store(SentLimits()) }
+            if common == stated {
+                try context.directory.store(SentLimits())
+            } else {
+                try CutOffAlarm(context).raise(after: common, why: "this node has issued their positions a second time")
+            }
         } catch {
             return link.dropAndReconnect("the node can't store that writes are cut off: \(error)")
         }

@@ -271,7 +271,7 @@ extension SettingKey {
             "Whether failover is automatic even if `replication.acks` is too low to protect acknowledged writes."),
         SettingKey(
             "failover.databaseTimeoutMs", \.failover.databaseTimeoutMs, .integer(0...600_000), reloadable: true,
-            "A master hands over to a slave when its database does not answer a trivial query for this long; 0 disables the check."),
+            "A master hands over when its database does not answer for this long, or its disk completes no write for twice as long; 0 disables both."),
         SettingKey(
             "failover.votes", \.failover.votes, .boolean, reloadable: true, flag: FlagBinding("--no-vote", \.votes, isSwitch: true),
             "Whether this slave votes. Commits never wait for a [slave without a vote](Sites.md#slaves-without-a-vote), and it is never elected."),

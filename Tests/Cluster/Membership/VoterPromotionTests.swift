@@ -27,7 +27,8 @@ extension LongTier {
                 cluster.slave(2).kill()
                 let proxy = try LinkProxy(to: cluster.master.port)
                 defer { proxy.stop() }
-                let writer = try Writer(cluster.master, from: 1)
+                // With a round trip of 1.5 s, the link's window carries about 90 of these writes a second.
+                let writer = try Writer(cluster.master, from: 1, pauseMs: 30)
                 let distant = try cluster.add("distant", settings, through: proxy.port)
                 distant.settings["failover"] = #"{"mode": "automatic", "electionTimeoutMs": 3000, "votes": false}"#
                 try distant.writeConfiguration()

@@ -28,7 +28,7 @@ final class Writer: Sendable {
     private let failure = Mutex<String?>(nil)
     private let group = DispatchGroup()
 
-    init(_ node: NodeProcess, from first: Int) throws {
+    init(_ node: NodeProcess, from first: Int, pauseMs: UInt32 = 2) throws {
         let port = node.port
         DispatchQueue(label: "writer").async(group: group) { [self] in
             do {
@@ -39,7 +39,7 @@ final class Writer: Sendable {
                     if let error = reply.error { throw NotInTime(description: "\(error.code) \(error.message)") }
                     count.add(1, ordering: .relaxed)
                     value += 1
-                    usleep(2000)
+                    usleep(pauseMs * 1000)
                 }
             } catch {
                 failure.withLock { $0 = "\(error)" }

@@ -125,7 +125,9 @@ import TextFrontEnd
     private func checkNewSessions() {
         // A session needs one descriptor for its client and one for the master.
         let descriptors: [Int32] = (0..<2).map { _ in open("/dev/null", O_RDONLY | O_CLOEXEC) }
-        if descriptors.contains(-1), errno == EMFILE || errno == ENFILE { clients.reportShortage(of: .descriptors) }
+        if descriptors.contains(where: { $0 < 0 ? errno == EMFILE || errno == ENFILE : DescriptorReserve.isReserved($0) }) {
+            clients.reportShortage(of: .descriptors)
+        }
         for descriptor in descriptors where descriptor >= 0 { close(descriptor) }
         let obstacle: String? =
             clients.sharedState.lacksDescriptors ? "this gateway has no descriptor left; raise its open-files limit" : clients.sharedState.dialFailure

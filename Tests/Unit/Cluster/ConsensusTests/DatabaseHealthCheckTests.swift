@@ -37,6 +37,16 @@ import Testing
         #expect(watch(Array(repeating: (true, nil), count: 9)).currentProblem == nil)
     }
 
+    @Test func `a disk is stalled only if nothing completes for twice the timeout`() {
+        var check = DatabaseHealthCheck(silentAfterMs: 2000)
+        for tick in 1...103 {
+            check.recordTick(isAnswered: true, freeBytes: Self.room, isDiskProgressing: tick % 8 == 0)
+            #expect(check.currentProblem == nil)
+        }
+        check.recordTick(isAnswered: true, freeBytes: Self.room, isDiskProgressing: false)
+        #expect(check.currentProblem == .diskStalled(ms: 4000))
+    }
+
     @Test func `silence comes before a full disk`() {
         #expect(watch(Array(repeating: (false, 0), count: 5)).currentProblem == .unresponsive(ms: 2500))
     }

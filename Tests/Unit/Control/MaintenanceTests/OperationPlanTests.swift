@@ -44,6 +44,17 @@ struct OperationPlanTests {
         #expect(refusal(.rebuild(1), .healthy).contains("is the master"))
     }
 
+    @Test func `a plan that makes commits asynchronous says so`() throws {
+        var cluster = ClusterOverview.healthy
+        cluster.requiredCopies = 2
+        for (acks, isAsynchronous) in [(.automatic, true), (.majority, false), (.slaves(1), false)] as [(CommitAcks, Bool)] {
+            cluster.acks = acks
+            for request in [.remove(3), .setVote(3, false)] as [OperationPlan.Request] {
+                #expect(try OperationPlan(request, in: cluster).warnings.contains { $0.contains("asynchronous") } == isAsynchronous)
+            }
+        }
+    }
+
     @Test func `a plan warns when it endangers the quorum or acknowledged writes`() throws {
         #expect(try OperationPlan(.restart(2), in: .healthy).warnings == [])
         #expect(try OperationPlan(.restart(2), in: .healthy.without(3)).warnings.contains { $0.contains("not a majority") })

@@ -1,0 +1,27 @@
+import ClusterModel
+import Consensus
+import Testing
+
+@Suite struct SentLimitsTests {
+    private func gtid(_ sequence: UInt64, server: UInt32 = 1) -> GTID { GTID(domain: 0, server: server, sequence: sequence) }
+
+    @Test func `a slave that has more than it was sent stays out until it has a new database`() {
+        var limits = SentLimits()
+        for last in [7, 20] as [UInt64] { for id in [2, 3] as [UInt32] { limits.limit(node(id), to: gtid(last)) } }
+        let verdicts = [limits.admit(node(3), ends: [gtid(7)]), limits.admit(node(2), ends: [gtid(8)]), limits.admit(node(2), ends: [gtid(3)])]
+        #expect(verdicts == [true, false, false])
+        #expect(SentLimits(text: limits.text[...]) == limits && limits.forked == [node(2)])
+        limits.forget(node(2))
+        #expect(limits == SentLimits())
+    }
+
+    @Test func `a former master shares only what it has sent with its leader`() {
+        var limits = SentLimits()
+        limits.limit(node(2), to: gtid(7))
+        #expect(limits.commonPosition(Position(gtid(9)), others: [node(2)]) == Position(gtid(7)))
+        #expect(limits.commonPosition(Position(gtid(6)), others: [node(2)]) == Position(gtid(6)))
+        #expect(limits.commonPosition(Position(gtid(9, server: 258)), others: [node(2)]) == Position(gtid(9, server: 258)))
+        // Node 3 may have passed the transactions on.
+        #expect(limits.commonPosition(Position(gtid(9)), others: [node(2), node(3)]) == Position(gtid(9)))
+    }
+}
