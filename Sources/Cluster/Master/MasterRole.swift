@@ -289,7 +289,6 @@ import SystemIO
         slaves.removeAll { $0 === slave }
         guard let member = slave.member else { return }
         shipping.pacer.remove(member.id)
-        revertGuard.linkEnded(of: member.id, last: slave.lastSentTransaction)
         let now = EventLoop.nowMs()
         progress.linkEnded(of: member.id, heardAtMs: now - slave.lastSeenMs(nowMs: now))
     }

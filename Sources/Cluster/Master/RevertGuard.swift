@@ -13,8 +13,6 @@ import SystemIO
     private let context: NodeContext
     /// The limits of the slaves whose links have ended. They find a machine that was reverted together with its memory.
     private var unstored: [NodeID: GTID] = [:]
-    /// A slave that reports more snapshots than this has replaced its database.
-    private var snapshotCounts: [NodeID: Int] = [:]
 
     init(_ context: NodeContext) { self.context = context }
 
@@ -34,19 +32,12 @@ import SystemIO
         try store(new)
     }
 
-    /// - Parameter last: the last transaction that was passed to the link, if that is known.
-    func linkEnded(of id: NodeID, last: GTID?) { if let last, context.database.isPrivate, !context.hasAutomaticFailover { unstored[id] = last } }
-
-    func slaveJoined(_ id: NodeID, snapshotCount: Int?) throws(SystemError) {
-        guard let snapshotCount else { return }
-        defer { snapshotCounts[id] = snapshotCount }
-        if let known = snapshotCounts[id], snapshotCount > known { try forget(id) }
-    }
-
-    /// A snapshot may have any position. A slave that is known to differ keeps its limit until the snapshot is in use.
-    func slaveTakesSnapshot(_ id: NodeID) throws(SystemError) { if !limits.forked.contains(id) { try forget(id) } }
+    /// - Parameter last: the last transaction that was passed to the link, if that is known and this master has written it.
+    func feedEnded(of id: NodeID, last: GTID?) { unstored[id] = context.database.isPrivate && !context.hasAutomaticFailover ? last : nil }
 
     /// Returns the reason why the slave cannot follow, or nil if its log holds only what this master has sent.
+    ///
+    /// - Parameter ends: the last GTID of each writer of the slave's log. It is empty if the slave's data is a copy, which may have any position.
     func objection(to id: NodeID, ends: [GTID]) throws(SystemError) -> String? {
         var new: SentLimits = limits
         if let last = unstored[id] { new.limit(id, to: last) }
@@ -65,13 +56,6 @@ import SystemIO
     private static func advice(_ id: NodeID) -> String {
         "the master has lost transactions that it sent to node \(id), as after the return of its machine to a snapshot. To keep them, stop the master "
             + "and run ddbnode promote --force on node \(id). To give them up, run ddbnode rebuild \(id)"
-    }
-
-    private func forget(_ id: NodeID) throws(SystemError) {
-        var new: SentLimits = limits
-        new.forget(id)
-        try store(new)
-        unstored[id] = nil
     }
 
     private func store(_ new: SentLimits) throws(SystemError) {

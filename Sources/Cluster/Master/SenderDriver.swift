@@ -15,7 +15,6 @@ import SystemIO
     /// The limit on bytes queued beyond the kernel's socket buffer. It is small because heartbeats must wait behind these bytes.
     private static let unsentBytesMax = 64 << 10
     private static let contestMsMax: Int = 10_000
-    private static let stateNotStored: String = "the master can't write to its data directory"
 
     /// A strong reference, because the channel can still deliver events after the node has dropped the master role.
     private let master: MasterRole
@@ -35,8 +34,7 @@ import SystemIO
     package private(set) var lastAck = Frame.Ack(received: .start, applied: .start, state: .joining, heartbeat: 0)
     /// The reason the log cannot be shipped to the slave, or nil if it can.
     package private(set) var needsSnapshotReason: String?
-    /// It is set when the link ends.
-    private(set) var lastSentTransaction: GTID?
+    private var hasClosedFeed: Bool = false
     /// The heartbeat that was current when another machine asked for this slave's place, and the time of that.
     private var contest: (heartbeat: UInt64, atMs: Int)?
     /// The reason this end closes the link, if known.
@@ -82,9 +80,6 @@ import SystemIO
                 self.lastAck = ack
                 // The slave's database appears to have restarted, which empties its MEMORY tables.
                 if before.isWithoutDatabase, !ack.isWithoutDatabase { master.delegate.replicateMemoryTables() }
-                if let member, ack.state == .takingSnapshot, before.state != .takingSnapshot, feed == nil {
-                    guard (try? master.revertGuard.slaveTakesSnapshot(member.id)) != nil else { return close(Self.stateNotStored) }
-                }
                 master.handleProgressReport(self, since: before)
                 recordConsumedBytes(ack.consumedBytes)
             case .readIndex(let number): answerReadIndexRequest(number)
@@ -113,9 +108,6 @@ import SystemIO
         }
         do throws(MembershipDriver.Problem) {
             let member = try master.admit(hello)
-            guard (try? master.revertGuard.slaveJoined(member.id, snapshotCount: profile?.snapshotCount)) != nil else {
-                return close(Self.stateNotStored)
-            }
             self.member = member
             master.delegate.preAuthLimiter.unregister(self)
             perform(machine.admitted(member.id))
@@ -145,9 +137,10 @@ import SystemIO
         guard !isWitness else { return startServingWitness() }
         guard let member else { return }
         do throws(SystemError) {
-            if let why = try master.revertGuard.objection(to: member.id, ends: ends) { return reportNeedsSnapshot(at: Position(ends.last), why) }
+            let why: String? = try master.revertGuard.objection(to: member.id, ends: profile?.hasJournalFiles == true ? ends : [])
+            if let why { return reportNeedsSnapshot(at: Position(ends.last), why) }
         } catch {
-            return close(Self.stateNotStored)
+            return close("the master can't write to its data directory: \(error)")
         }
         let point = ResumePoint(context: master.context, history: master.logHistory, isTakingOver: master.takeover != nil)
         point.find(for: ends, of: member) { [self] verdict in
@@ -250,8 +243,10 @@ import SystemIO
     }
 
     private func closeFeed() {
-        lastSentTransaction = feed?.lastFanoutTransaction ?? lastSentTransaction
-        feed?.close()
+        guard let feed, let member, !hasClosedFeed else { return }
+        hasClosedFeed = true
+        master.revertGuard.feedEnded(of: member.id, last: feed.lastFanoutTransaction.flatMap { $0.writer?.epoch == master.epoch ? $0 : nil })
+        feed.close()
     }
 
     private func answerReadIndexRequest(_ number: UInt64) {

@@ -64,6 +64,8 @@ package struct NodeProfile: Equatable, Sendable {
     package var snapshotCount: Int?
     /// The fingerprint of the sender's copy of the cluster's configuration. Release 0.2.0 has none.
     package var configurationFingerprint: String?
+    /// Whether a slave has received its last transaction over a link. After a snapshot, and in release 0.3.0, this is false.
+    package var hasJournalFiles: Bool = false
     /// Whether a slave asks to be a voter.
     package var wantsVote: Bool = true
     /// Whether a slave's own settings say that the master should be in its site.
@@ -89,6 +91,7 @@ package struct NodeProfile: Equatable, Sendable {
             case "verification": verification = value
             case "snapshots": snapshotCount = Int(value)
             case "configuration": configurationFingerprint = value
+            case "journal": hasJournalFiles = value == "yes"
             case "votes": wantsVote = value != "no"
             case "site": isInPreferredSite = value == "preferred"
             default: if name.hasPrefix(Self.sharedSettingPrefix) { sharedSettings[String(name.dropFirst(Self.sharedSettingPrefix.count))] = value }
@@ -103,6 +106,7 @@ package struct NodeProfile: Equatable, Sendable {
             ["readers", hasNoReaders ? "none" : nil], ["rebuild", rebuildRequest?.rawValue], ["rebuild.turn", turn], ["verification", verification],
             ["snapshots", snapshotCount.map { "\($0)" }], ["failover", hasManualFailover ? "manual" : nil],
             ["configuration", configurationFingerprint], ["votes", wantsVote ? nil : "no"], ["site", isInPreferredSite ? "preferred" : nil],
+            ["journal", hasJournalFiles ? "yes" : nil],
         ]
         return fixed.filter { $0[1] != nil } + sharedSettings.sorted { $0.key < $1.key }.map { [Self.sharedSettingPrefix + $0.key, $0.value] }
     }

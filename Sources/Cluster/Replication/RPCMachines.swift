@@ -169,7 +169,8 @@ package struct RPCClientMachine: Sendable {
                 // Send the authenticated hello anyway: the peer may be about to bootstrap a second cluster, and must learn that one exists.
                 let refusal = LinkRefusal(
                     .idTaken, "another data directory claims to be node \(expectedServerID): its uuid is \(uuid), not \(expectedServerUUID)")
-                return [.send(.hello(hello))] + refuse(refusal)
+                // A node that looks for its own identity at a former address has no such news.
+                return (expectedServerUUID == identity.uuid ? [] : [.send(.hello(hello))]) + refuse(refusal)
             }
             state = .greeted(challenge, hello)
             return [.send(.hello(hello))]

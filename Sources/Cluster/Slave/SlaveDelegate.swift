@@ -5,6 +5,7 @@ import NodeConfig
 package import NodeCore
 package import PeerTransport
 package import Replication
+import ReplicationLog
 package import Snapshots
 import Telemetry
 
@@ -57,6 +58,7 @@ extension SlaveDelegate {
         profile.hasManualFailover = context.settings.failover.mode == .manual
         profile.snapshotCount = context.counters.snapshotReceiveTimes.count
         profile.configurationFingerprint = context.configurationFingerprint
+        profile.hasJournalFiles = context.replicationLog.journal?.index.segments.isEmpty == false
         profile.wantsVote = context.settings.failover.votes
         profile.isInPreferredSite = context.settings.site == context.settings.failover.preferredSite
         return profile

@@ -82,6 +82,19 @@ extension ClusterTier {
             }
         }
 
+        @Test func `a slave that is loaded by hand is no sign of a revert`() throws {
+            try runWithSnapshot(slaves: 2) { cluster in
+                let (broken, healthy) = (cluster.slave(1), cluster.slave(2))
+                try broken.stop()
+                try insert(6...9, on: cluster.master)
+                try waitUntil("the other slave has the rows") { rows(healthy)?.count == 9 }
+                try restart(healthy, after: "rm -r \(broken.data)/mariadb \(broken.data)/journal && cp -a data/mariadb \(broken.data)")
+                try broken.launch()
+                try waitUntil("all is well") { cluster.nodes.allSatisfy { $0.health?.hasPrefix("All is well") == true } }
+                #expect(rows(broken)?.count == 9)
+            }
+        }
+
         @Test func `the archive does not continue with a reverted master's transactions`() throws {
             let store = try Cluster()
             defer { store.remove() }

@@ -17,18 +17,13 @@ package struct SentLimits: Equatable, Sendable {
 
     /// Compares a slave's log with its limit. Returns false if it has a transaction that this master has not sent.
     ///
-    /// - Parameter ends: the last GTID of each writer of the slave's log.
+    /// - Parameter ends: the last GTID of each writer of the slave's log. It is empty if the slave has a new database.
     package mutating func admit(_ id: NodeID, ends: [GTID]) -> Bool {
         if let limit = limits[id], ends.contains(where: { $0.serverID == limit.serverID && $0.sequence > limit.sequence }) { forked.insert(id) }
         guard !forked.contains(id) || ends.isEmpty else { return false }
-        forget(id)
-        return true
-    }
-
-    /// The slave has been removed, or has a new database.
-    package mutating func forget(_ id: NodeID) {
         limits[id] = nil
         forked.remove(id)
+        return true
     }
 
     /// Returns the position up to which this former master's log is really the same as its leader's, which has the same GTIDs up to `common`.

@@ -11,7 +11,7 @@ import Testing
         let verdicts = [limits.admit(node(3), ends: [gtid(7)]), limits.admit(node(2), ends: [gtid(8)]), limits.admit(node(2), ends: [gtid(3)])]
         #expect(verdicts == [true, false, false])
         #expect(SentLimits(text: limits.text[...]) == limits && limits.forked == [node(2)])
-        limits.forget(node(2))
+        _ = limits.admit(node(2), ends: [])
         #expect(limits == SentLimits())
     }
 
