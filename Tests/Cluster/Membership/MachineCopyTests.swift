@@ -132,6 +132,8 @@ extension ClusterTier {
                 try waitUntil("it still stays out") { clone.health?.contains("copy of the data directory") == true }
                 #expect(try !leader.connect().rows(".nodes").contains { $0.contains(":\(clone.port)|") })
                 try original.launch()
+                try waitUntil("the original names it again") { original.health?.contains("A copy of this node's") == true }
+                clone.kill()
                 try waitUntil("all is well") { cluster.nodes.allSatisfy { $0.health?.hasPrefix("All is well") == true } }
             }
         }
