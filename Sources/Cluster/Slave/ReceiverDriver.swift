@@ -118,6 +118,7 @@ import Telemetry
             if common == stated {
                 try context.directory.store(SentLimits())
             } else {
+                slave.replica.hasForkedJournal = true
                 try CutOffAlarm(context).raise(after: common, why: "this node has issued their positions a second time")
             }
         } catch {

@@ -35,6 +35,8 @@ import SystemIO
     private var isClosed = false
     /// Whether a snapshot of the master has just replaced a diverged database. A journal that contradicts the database is then reset.
     var hasReplacedDivergedData = false
+    /// Whether the master's log has, or will have, other transactions under GTIDs of the journal. Only a new database ends that.
+    var hasForkedJournal: Bool = false
     /// Whether the database must stay down until a snapshot has replaced it.
     package var isAwaitingSnapshot = false
     /// A hook that prepares the database before it becomes a replica, for example by setting a snapshot's position.
@@ -251,7 +253,9 @@ import SystemIO
         let repaired = positions.slave < positions.binlog ? positions.binlog : nil
         let applied = max(positions.slave, positions.binlog)
         // A sequence number truncated in a failover may have been reused since, so compare the whole GTID.
-        let parts = journal.history.contradicts(applied) || context.directory.state.inDoubtWritesEnd != nil && !journal.history.contains(applied)
+        let parts =
+            journal.history.contradicts(applied) || context.directory.state.inDoubtWritesEnd != nil && !journal.history.contains(applied)
+            || hasForkedJournal && hasReplacedDivergedData
         if parts, !hasReplacedDivergedData {
             let why = "its database is at \(applied), which the cluster's log does not hold"
             onDiverged?(why)
@@ -321,6 +325,11 @@ import SystemIO
     }
 
     private func startApplying(_ repaired: Position?, _ done: @escaping @LoopActor (String?) -> Void) {
+        if hasReplacedDivergedData {
+            hasForkedJournal = false
+            // After a failure, the node is rebuilt once more.
+            try? context.directory.store(SentLimits())
+        }
         bulkChanges.cancel()
         let applied = context.appliedPosition.value
         window.options.approvedSequence = applied.sequence

@@ -95,6 +95,7 @@ package import Snapshots
         snapshot.clearRetryDelay()
         if !isAutomatic { snapshot.skipQueue() }
         let isForked: Bool = if case .gone(let reason) = slave.link.state { reason.contains(SnapshotPolicy.unknownTransactionPhrase) } else { false }
+        if isForked { slave.replica.hasForkedJournal = true }
         if context.directory.state.inDoubtWritesEnd != nil || isForked {
             slave.rebuildDivergedDatabase(why)
         } else {

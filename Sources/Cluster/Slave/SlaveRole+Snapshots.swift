@@ -1,6 +1,4 @@
 package import ClusterModel
-import Consensus
-import DataDirectory
 import EventLoop
 import LocalDatabase
 import NodeCore
@@ -49,11 +47,7 @@ extension SlaveRole: SnapshotJoiner {
         return context.appliedPosition.value == .start ? "it has no data yet" : nil
     }
 
-    package func divergedDatabaseReplaced() {
-        replica.hasReplacedDivergedData = true
-        // After a failure, the node is rebuilt once more.
-        try? context.directory.store(SentLimits())
-    }
+    package func divergedDatabaseReplaced() { replica.hasReplacedDivergedData = true }
 
     /// Called when a snapshot has replaced the files of a database that was never started.
     func snapshotReplaced() {
