@@ -35,6 +35,7 @@ extension LongTier {
             ".pause", ".resume", ".digests", ".sessions", ".settings", ".history", ".inspect", ".token list", ".token create 60", ".on 1 .restart",
             ".import status", ".import start", ".backup status", ".backup restore-table", ".acknowledge", ".reach 127.0.0.1:1",
             ".config get", ".config set", ".config backup-key", ".on 1 .config backup-key", ".rotate certificate", ".rotate accept",
+            ".vote 99 off",
         ]
 
         /// Who may say a command, where clients have accounts.
@@ -45,7 +46,7 @@ extension LongTier {
             ".events": .operators, ".restart": .operators, ".reload": .operators, ".pause": .operators, ".resume": .operators, ".digests": .operators,
             ".sessions": .operators, ".settings": .operators, ".history": .operators, ".inspect": .operators, ".token": .operators, ".on": .operators,
             ".import": .operators, ".backup": .operators, ".acknowledge": .operators, ".reach": .operators, ".config": .operators,
-            ".rotate": .operators,
+            ".rotate": .operators, ".vote": .operators,
             ".verify": .readers, ".whoami": .clients, ".cluster": .clients, ".kill": .clients,
             ".role": .clients, ".status": .clients, ".nodes": .clients, ".format": .clients, ".wait": .clients, ".sql": .clients, ".reset": .clients,
             ".consistency": .clients, ".max-staleness": .clients, ".id": .clients, ".outcome": .clients,
@@ -60,7 +61,7 @@ extension LongTier {
         /// What an operator is told where nothing can come of it: so it was let through.
         private static let passed: [(command: String, onMaster: String, onSlave: String)] = [
             (".switchover 99", "UNKNOWN-NODE", "NOT-MASTER"), (".remove 99", "UNKNOWN-NODE", "NOT-MASTER"), (".rebuild", "BAD-REQUEST", ""),
-            (".promote", "BAD-REQUEST", ""), (".promote force", "BAD-REQUEST", ""),
+            (".promote", "BAD-REQUEST", ""), (".promote force", "BAD-REQUEST", ""), (".vote 99 off", "UNKNOWN-NODE", "NOT-MASTER"),
         ]
 
         @Test func `only accounts that MariaDB lets administer a master change the cluster`() throws {
