@@ -275,9 +275,11 @@ package import Telemetry
     package func address(of member: Member) -> NodeAddress { memberAddresses.address(of: member) }
 
     /// Records the address of a peer that has authenticated. While there is a leader, only its list counts, because it tells a move from a clone.
+    /// A node on the other side of a split cannot join that leader, so it is the exception.
     package func recordPeerAddress(_ peer: Frame.Hello) {
-        guard leader == nil, peer.uuid != context.directory.state.uuid else { return }
-        guard let member = context.membership.configuration.members.first(where: { $0.uuid == peer.uuid }), let address = NodeAddress(peer.address)
+        guard peer.uuid != context.directory.state.uuid, let address = NodeAddress(peer.address),
+            let member = context.membership.configuration.members.first(where: { $0.uuid == peer.uuid }),
+            leader == nil || context.splitSide.excludes(member.id)
         else { return }
         memberAddresses.recordVerifiedAddress(member, at: address)
     }
