@@ -270,6 +270,9 @@ import SystemIO
         membershipDriver.whenListCommitted { done($0 ? .success(found) : .failure(MembershipDriver.uncommittedRemovalError(id))) }
     }
 
+    /// A higher `replication.acks` must apply before an operator is told so.
+    package func settingsReloaded() { if !isStopped { membershipDriver.reviewAcks() } }
+
     /// Gives or takes a vote. Calls `done` when any future master will have the change.
     package func setVote(of id: NodeID, to votes: Bool, _ done: @escaping @LoopActor (ReplyError?) -> Void) throws(ReplyError) {
         let before: Member? = membershipDriver.configuration.member(id)

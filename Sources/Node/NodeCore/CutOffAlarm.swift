@@ -14,9 +14,9 @@ package import SystemIO
     private var record: CutOffWrites? { context.directory.state.cutOffWrites }
     package var isRaised: Bool { record != nil }
 
-    /// Call this before the writes after `position` are removed. An earlier record stays until it is acknowledged.
+    /// Call this before the writes after `position` are removed. The earliest position stays until it is acknowledged.
     package func raise(after position: Position, why: String) throws(SystemError) {
-        guard !isRaised else { return }
+        guard record.map({ position < $0.keptPosition }) ?? true else { return }
         try context.directory.store(cutOff: CutOffWrites(after: position, atUnixMs: WallClock.unixTimeMs()))
         audit(after: position, why: why)
     }

@@ -122,6 +122,7 @@ import TableChecksums
     /// Applies the settings that can change while the node runs.
     private func apply(_ new: NodeSettings) {
         context.reload(new)
+        roles.current.master?.settingsReloaded()
         if backup.retireIfOutdated() { backup = BackupService(context, delegate: self, replacing: backup) }
         clients.reloadSettings()
         database.renewClientConnections()

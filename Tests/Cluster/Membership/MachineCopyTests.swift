@@ -65,12 +65,12 @@ extension ClusterTier {
             }
         }
 
-        @Test func `a reverted master that returns to a promoted slave is rebuilt`() throws {
+        @Test(arguments: [101, 108]) func `a reverted master that returns to a promoted slave is rebuilt`(lastRow: Int) throws {
             try runWithSnapshot { cluster in
                 let (master, slave) = (cluster.master, cluster.slave(1))
                 try slave.stop()
                 try restart(master, after: Self.revert)
-                try insert(100...101, on: master)
+                try insert(100...lastRow, on: master)
                 try master.stop()
                 try slave.launch()
                 try waitUntil("it is promoted") { (try? slave.connect().ok(".promote site-lost")) != nil }
@@ -78,7 +78,7 @@ extension ClusterTier {
                 try waitUntil("it has the slave's rows", within: 90) {
                     rows(master) == ["1", "2", "3", "4", "5"] && (try? master.status("role")) == "slave"
                 }
-                #expect(try master.status("writes.cut_off") != "none")
+                #expect(try master.status("writes.cut_off").hasPrefix("after 0-1-2,"))
             }
         }
 

@@ -1,4 +1,5 @@
 import AdminAPI
+import ClusterModel
 import Maintenance
 import NodeConfig
 import Telemetry
@@ -172,6 +173,13 @@ package struct ConfigClient {
         lines += changes.keys.sorted().compactMap { Self.cautions[$0] }
         if !writer.absentNodes.isEmpty {
             lines.append("The change reaches \(nodeList(writer.absentNodes)) at the next contact with the master.")
+        }
+        let voters: Int = writer.cluster.members.count { $0.votes && !$0.isWitness && $0.state != nil }
+        if case .slaves(let count)? = (changes["replication.acks"] ?? nil).flatMap({ CommitAcks(word: $0) }),
+            count >= voters
+        {
+            terminal.warn(
+                "writes stop until \(count) slaves that vote are back; lower replication.acks to let them continue")
         }
         if let site = changes[ClusterKeys.preferredSite] ?? nil, !writer.cluster.siteNames.contains(site) {
             terminal.warn(
