@@ -107,6 +107,7 @@ def lose_site(sites: Sites, dice: random.Random) -> None:
 def return_to_first_site(sites: Sites) -> None:
     if (master := sites.master()) is sites.nodes[3]:
         master.command("switchover", "--to", 1, "--yes")
+        sites.wait_until_well("1=voter 2=voter 3=voter 4=voter")
     sites.master().command("vote", 4, "off", "--yes")
 
 
