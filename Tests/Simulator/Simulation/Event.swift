@@ -21,6 +21,8 @@ enum Event {
 /// What a node's own timers, disk and database report.
 enum OwnEvent {
     case due
+    /// The request may be repeated. A real node does that only if it has no reply.
+    case voteOverdue(VoteRequest, NodeID)
     case heartbeat
     case dial(Int)
     case persisted

@@ -174,6 +174,7 @@ final class SimulatedNode {
     private func handle(_ event: OwnEvent) {
         switch event {
         case .due: if let standing { perform(election.checkTimeouts(nowMs: nowMs, standing: standing)) }
+        case .voteOverdue(let request, let voter): perform(election.receivedNoReply(to: request, from: voter, nowMs: nowMs))
         case .heartbeat: heartbeat()
         case .dial(let number): if number == following.dials { dial() }
         case .persisted: persisted()
@@ -220,7 +221,10 @@ final class SimulatedNode {
         case .persist(let state):
             if !cluster.breaks(.voteNotPersisted) { persist(state) }
             epochBegan(state.epoch)
-        case .send(let message, let to): send(message, to: to)
+        case .send(let message, let to):
+            send(message, to: to)
+            guard case .voteRequest(let request) = message, request.kind == .handOver else { return }
+            put(.voteOverdue(request, to), inUs: SimulatedCluster.electionTimeoutMs * 1000 / 16)
         case .lead(let epoch): lead(epoch)
         case .follow(let leader, let epoch):
             tell("follows \(leader?.description ?? "nobody") in epoch \(epoch)")
