@@ -9,6 +9,7 @@ x-node: &node
   environment:
     DDBNODE_PEERS: db1:7001,db2:7001,db3:7001
     DDBNODE_CLUSTER_SECRET_FILE: /run/secrets/cluster-secret
+    DDBNODE_FAILOVER_WHEN_UNAVAILABLE: disconnect
     DDBNODE_DATABASE_OPTIONS: '{"innodb_buffer_pool_size": "256M"}'
     MARIADB_ROOT_PASSWORD_FILE: /run/secrets/root-password
     MARIADB_DATABASE: app

@@ -55,6 +55,7 @@ package struct GatewayJoiner {
         text.set("cluster.name", token.clusterName)
         text.set("gateway.keyFile", keyPath)
         text.set("mysql.listen", listen)
+        text.set(ClusterKeys.whenUnavailable, OutageReply.disconnect.rawValue)
         if let socketPath { text.set("mysql.socket", socketPath) }
         if let http = installation.httpListen { text.set("http.listen", http) }
         do { try write(text, key: key) } catch let problems as ConfigProblems {

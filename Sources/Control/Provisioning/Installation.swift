@@ -159,6 +159,7 @@ package struct Installation {
         text.set("cluster.name", cluster)
         text.set("cluster.secretFile", companionPath("secret"))
         guard !isWitness else { return text }
+        text.set(ConfigurationText.asDefault(ClusterKeys.whenUnavailable), OutageReply.disconnect.rawValue)
         if let serverProgram { text.set("database.program", serverProgram) }
         if let memoryBytes { text.set("database.memoryBytes", json: "\(max(1, memoryBytes))") }
         var path = dataPath

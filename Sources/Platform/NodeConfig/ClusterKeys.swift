@@ -9,6 +9,7 @@ package enum ClusterKeys {
     /// The limit on a file whose contents the cluster stores. A longer list of CAs is a system's, which every machine has.
     package static let fileBytesMax: Int = 64 << 10
     package static let votes: String = "failover.votes"
+    package static let whenUnavailable: String = "failover.whenUnavailable"
     package static let preferredSite: String = "failover.preferredSite"
 
     /// The keys that say how to reach the repository. They apply together or not at all. For a file, the cluster stores the contents.
@@ -26,7 +27,7 @@ package enum ClusterKeys {
         replication.binlogBytesMax replication.binlogKeepMs replication.compression replication.snapshotAfterTransactions failover.mode
         failover.electionTimeoutMs failover.clientWaitMs failover.replay failover.mayLoseWrites failover.databaseTimeoutMs failover.preferredSite
         failover.preferredSiteWaitMs outcomes.keepMs verify.snapshotMs verify.schedule verify.loadPercent shutdown.drainMs log.level
-        log.auditBytesMax log.slowMs events.timeoutMs backup.schedule backup.keep backup.verifySchedule
+        log.auditBytesMax log.slowMs events.timeoutMs backup.schedule backup.keep backup.verifySchedule failover.whenUnavailable
         """)
 
     /// The server options that may have a text as their value. All others may have a number, a size, ON or OFF.

@@ -312,6 +312,7 @@ package struct FailoverSettings: Sendable, Equatable {
     package var electionTimeoutMs = 1000
     package var clientWaitForMasterMs = 5000
     package var replay = ReplayScope.all
+    package var whenUnavailable: OutageReply = .error
     package var mayLoseWrites = false
     /// The time that a master's database may be unresponsive. 0 disables the timeout.
     package var databaseTimeoutMs = 5000
@@ -327,6 +328,11 @@ package struct FailoverSettings: Sendable, Equatable {
 /// The work of drivers' sessions that a node completes on a new master.
 package enum ReplayScope: String, Sendable, CaseIterable {
     case all, transactions, off
+}
+
+/// The way in which a driver learns that no master serves it.
+package enum OutageReply: String, Sendable, CaseIterable {
+    case error, disconnect
 }
 
 /// The method of choosing a new master.

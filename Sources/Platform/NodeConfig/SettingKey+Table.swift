@@ -267,6 +267,9 @@ extension SettingKey {
             "failover.replay", \.failover.replay, .enumCase, reloadable: true,
             "What continues on a new master without an error: `transactions`, or `all`, which adds autocommit writes through a slave."),
         SettingKey(
+            "failover.whenUnavailable", \.failover.whenUnavailable, .enumCase, reloadable: true,
+            "What a driver gets when no master serves it: an `error` with the reason, or a `disconnect`, as from a stopped server."),
+        SettingKey(
             "failover.mayLoseWrites", \.failover.mayLoseWrites, .boolean, reloadable: true,
             "Whether failover is automatic even if `replication.acks` is too low to protect acknowledged writes."),
         SettingKey(

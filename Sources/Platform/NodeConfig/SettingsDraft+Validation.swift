@@ -82,7 +82,7 @@ extension SettingsDraft {
         "http.plainProbes",
         "tls.clients", "tls.certificate", "tls.key", "tls.version", "tls.ciphers", "tls.groups", "loops", "limits.connectionsMax", "limits.lineBytes",
         "limits.pipelinedRequests", "limits.idleMs", "limits.outputBufferBytes", "limits.all", "session.directPath", "failover.clientWaitMs",
-        "failover.replay", "shutdown.", "log.level", "log.format",
+        "failover.replay", "failover.whenUnavailable", "shutdown.", "log.level", "log.format",
     ]
 
     /// Other keys cause only a warning, because an image may set them for its nodes.

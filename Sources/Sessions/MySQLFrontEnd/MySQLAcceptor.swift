@@ -64,7 +64,7 @@ package struct MySQLAcceptor {
     /// Sends an error instead of the greeting, and closes the connection.
     private func rejectConnection(_ channel: Channel, _ error: ReplyError) {
         do throws(SystemError) { try channel.start(ClosingHandler()) } catch { return }
-        channel.write(PacketWriter.framed(MySQLError(error).packet.payload, sequence: 0))
+        if !service.environment.disconnects(insteadOf: error) { channel.write(PacketWriter.framed(MySQLError(error).packet.payload, sequence: 0)) }
         channel.closeWhenSent()
     }
 }

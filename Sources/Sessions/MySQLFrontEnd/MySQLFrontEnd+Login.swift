@@ -50,7 +50,7 @@ extension MySQLFrontEnd {
 
     private func refuse(_ error: ReplyError, sequence: UInt8) {
         state = .closing
-        replies.send(MySQLError(error).packet.payload, sequence: sequence)
+        if !service.environment.disconnects(insteadOf: error) { replies.send(MySQLError(error).packet.payload, sequence: sequence) }
         replies.closeWhenSent()
     }
 
@@ -73,7 +73,7 @@ extension MySQLFrontEnd {
             return queueSessionSetup(response.capabilities, options, database: response.database, sequence: sequence &+ 1)
         }
         let answer = nativeAnswer(response.authResponse, response.plugin)
-        authenticate(response.user, response.attributes, answer, options, sequence: sequence) { [self] error, sequence in
+        authenticate(response.user, response.attributes, answer, options, database: response.database, sequence: sequence) { [self] error, sequence in
             if let error { return refuse(error, sequence: sequence) }
             queueSessionSetup(response.capabilities, options, database: response.database, sequence: sequence)
         }
@@ -81,7 +81,7 @@ extension MySQLFrontEnd {
 
     /// Logs in to the database, and relays its challenges to the client. `done` receives the error, if any, and the next sequence number.
     private func authenticate(
-        _ user: [UInt8], _ attributes: [UInt8], _ answer: NativePasswordResponse?, _ options: LoginOptions, sequence: UInt8,
+        _ user: [UInt8], _ attributes: [UInt8], _ answer: NativePasswordResponse?, _ options: LoginOptions, database: [UInt8]?, sequence: UInt8,
         done: @escaping (ReplyError?, UInt8) -> Void
     ) {
         let handshake = ClientHandshake(attributes: attributes, answer, sequence: sequence) { [unowned self] in replies.send($0, sequence: $1) }
@@ -95,10 +95,16 @@ extension MySQLFrontEnd {
             session.received(isInStep: false)
         }
         guard service.environment.node.gateway != nil else { return session.logIn(user: user, options, handshake, done: finish) }
-        session.logInAtMaster(user: user, options, saltSeed: saltSeed, handshake) { [self] result in
+        session.logInAtMaster(user: user, options, database: entersWithLogin(database) ? database : nil, saltSeed: saltSeed, handshake) {
+            [self] result in
             do throws(ReplyError) { mastersCertificateProof = try result.get() } catch { return finish(error) }
             finish(nil)
         }
+    }
+
+    /// A gateway saves a round trip. A name that is not ASCII is in the client's character set, and needs a statement.
+    private func entersWithLogin(_ database: [UInt8]?) -> Bool {
+        service.environment.node.gateway != nil && database?.allSatisfy { $0 < 0x80 } == true
     }
 
     private func nativeAnswer(_ answer: [UInt8], _ plugin: [UInt8]?) -> NativePasswordResponse? {
@@ -115,6 +121,7 @@ extension MySQLFrontEnd {
 
     /// Queues the requests that apply the client's options and initial database. Their result is the reply to the login.
     private func queueSessionSetup(_ capabilities: Capabilities, _ options: LoginOptions, database: [UInt8]?, sequence: UInt8) {
+        let database: [UInt8]? = entersWithLogin(database) ? nil : database
         session.allowMultipleStatements(capabilities.contains(.multiStatements))
         replies.sessionTracking = SessionTracking()
         var ready = ReplyEncoding(kind: .okPacket, firstSequence: sequence)
@@ -159,7 +166,9 @@ extension MySQLFrontEnd {
         let (change, options) = pendingUserChanges.removeFirst()
         let capabilities = replies.capabilities
         channel.resumeReading()
-        authenticate(change.user, change.attributes, nativeAnswer(change.authResponse, change.plugin), options, sequence: 0) {
+        authenticate(
+            change.user, change.attributes, nativeAnswer(change.authResponse, change.plugin), options, database: change.database, sequence: 0
+        ) {
             [self] error, sequence in
             if let error {
                 failedUserChangeCount += 1

@@ -52,7 +52,7 @@ final class MySQLFrontEnd: ChannelHandler, FrontEnd {
     init(_ service: ClientService, _ channel: Channel) throws(Digests.RandomSourceError) {
         self.service = service
         self.channel = channel
-        replies = MySQLReplies(channel)
+        replies = MySQLReplies(channel, service.environment)
         packetReader = PacketReader(payloadBytesMax: service.environment.packetBytesMax)
         saltSeed = try Digests.randomBytes(Greeting.saltBytes)
         salts = [LoginProofs.salt(fromSeed: saltSeed)]
@@ -199,11 +199,13 @@ final class MySQLFrontEnd: ChannelHandler, FrontEnd {
     private func handleCommand(_ command: ClientCommand) {
         switch command {
         case .quit: enqueue(.command(.quit), .noReply)
-        case .ping: enqueue(.command(.ping), .okPacket)
+        case .ping: enqueue(.validate, .okPacket)
         case .query(let sql):
             if answerReplicaSetupQuery(sql) || replies.answerWarningsQuery(to: sql) { return }
             let sql = replies.sessionTracking.extractSettings(from: sql, session.lexicalMode)
-            if sql.first == UInt8(ascii: "."), let request = DotCommand.parse(sql) { return enqueue(request) }
+            if sql.first == UInt8(ascii: "."), let request = DotCommand.parse(sql) {
+                return enqueue(request, ReplyEncoding(kind: .result, isCommand: true))
+            }
             submit(sql, .text, ReplyEncoding(kind: .result, isCall: ReplyEncoding.isCall(sql)))
         case .enterDatabase(let name): enqueue(.sql(SQLText.useStatement(name)))
         case .listFields(let table, let pattern): enqueue(.statement(table + [0] + pattern, .fieldList), ReplyEncoding(kind: .fieldList))

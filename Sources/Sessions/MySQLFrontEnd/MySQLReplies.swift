@@ -8,6 +8,7 @@ import SessionRuntime
 /// Encodes replies as MariaDB packets. Rows pass through unchanged; all other packets are encoded for the client's capabilities.
 final class MySQLReplies: ReplySink {
     private let channel: Channel
+    private let environment: SessionEnvironment
     var capabilities: Capabilities = []
     var sessionTracking = SessionTracking()
     /// The encoding of the reply to the first unanswered request.
@@ -38,7 +39,10 @@ final class MySQLReplies: ReplySink {
     /// The error of the last request, if the node raised it rather than the database.
     private var lastNodeError: ERRPacket?
 
-    init(_ channel: Channel) { self.channel = channel }
+    init(_ channel: Channel, _ environment: SessionEnvironment) {
+        self.channel = channel
+        self.environment = environment
+    }
 
     /// Set after the login, if the client requested compression.
     private(set) var compression: CompressedStream?
@@ -294,8 +298,14 @@ final class MySQLReplies: ReplySink {
         // The client would read an error packet as part of the unfinished row.
         if isWithinRow { return closeWhenSent() }
         let shape = beginReply()
+        // A driver would read the packet as the start of its next reply, with the wrong sequence number.
+        if shape == nil, session?.isDriver == true { return closeWhenSent() }
         // This request is an internal step of a client command, and a later step sends the reply.
         if case .noReply? = shape?.kind { return endReply() }
+        if shape?.isCommand == false, environment.disconnects(insteadOf: error) {
+            endReply()
+            return closeWhenSent()
+        }
         // A cursor that fails to open has no EOF packet after its columns.
         if shape?.hasCursor ?? false, heldFirstRow.isEmpty { needsColumnsEOF = false }
         endColumns()

@@ -27,6 +27,8 @@ struct ReplyEncoding {
     var hasCursor = false
     /// Whether the statement is a CALL, in which every result set is followed by another result.
     var isCall = false
+    /// Whether the request is one of the node's own commands, whose errors an operator must be able to read.
+    var isCommand: Bool = false
     /// Whether an error closes the connection, as it does after a failed login.
     var closesOnError = false
     /// The info field of the OK packet, if `kind` is `okPacket`.

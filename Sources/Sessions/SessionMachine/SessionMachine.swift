@@ -650,7 +650,7 @@ package struct SessionMachine {
             return retryStatement(context)
         case .masterUnreachable:
             // A view can hide a write in a query.
-            if state.forwarding.mayHaveRunLostStatement, statement.classification.isPlainRead { request.options.isRepetition = true }
+            if state.forwarding.mayHaveRunLostStatement, statement.classification.isRepeatableRead { request.options.isRepetition = true }
             if let wait = backOff(context) { return wait }
         case .commitInDoubt(let id, let lostOtherState, let write):
             let commit = LostCommit(
@@ -669,9 +669,9 @@ package struct SessionMachine {
         case .rejected(let error): replyWithError(error)
         case .masterUnreachable(let reason): replyWithError(.masterUnreachable(reason, servesReads: context.node.servesReads))
         case .connectionLost, .commitInDoubt:
-            state.isRollbackDoneByLoss(statement.classification) ? replyWithOK(at: context.appliedPosition) : replyWithError(.masterConnectionLost)
+            state.completeRollback(statement.classification) ? replyWithOK(at: context.appliedPosition) : replyWithError(.masterConnectionLost)
         case .stateLost:
-            state.isRollbackDoneByLoss(statement.classification) ? replyWithOK(at: context.appliedPosition) : replyWithError(.masterStateLost)
+            state.completeRollback(statement.classification) ? replyWithOK(at: context.appliedPosition) : replyWithError(.masterStateLost)
         }
     }
 

@@ -4,7 +4,7 @@ package import EventLoop
 import MariaDBConnector
 import NodeConfig
 import NodeLogging
-import PeerProtocol
+package import PeerProtocol
 import TLS
 
 /// Manages the sessions of one event loop: admits them, disconnects idle and stalled ones, and drains them at shutdown.
@@ -23,11 +23,13 @@ package final class ClientService {
     package let httpConnections: PreAuthConnectionLimiter
     /// On a gateway: the number of connections that wait for its first master, and have no session yet.
     package var waitingConnectionCount: Int = 0
+    let idleFrontEnds: IdleFrontEnds
     private var isReclaimScheduled = false
     private var onAllSessionsEnded: (() -> Void)?
 
     init(_ environment: SessionEnvironment) {
         self.environment = environment
+        idleFrontEnds = IdleFrontEnds(environment)
         unidentifiedConnections = PreAuthConnectionLimiter(environment.loop, milliseconds: PreAuthConnectionLimiter.authTimeoutMs)
         httpConnections = PreAuthConnectionLimiter(environment.loop, milliseconds: Authenticator.loginTimeoutMs)
         environment.pool.onSlotShortage = { [weak self] in self?.reclaimConnectionLater() }
@@ -61,6 +63,26 @@ package final class ClientService {
     package func serve(_ session: ClientSession) {
         sessions[session.identity.clientNumber] = session
         slots.acquireSlot(session.identity.maySendRequests ? nil : makeAnonymousEntry(session), anonymousPerHostMax: max(1, anonymousPerHostMax))
+    }
+
+    /// Answers a `.forwarded` or `.gateway-session` greeting. If the session is accepted, all later replies use the forwarding protocol.
+    ///
+    /// - Returns: the version, if it was accepted. With `ForwardingVersion.frames`, the channel has another handler from now on.
+    package func acceptForwarding(of session: ClientSession, from origin: ForwardingOrigin, version offered: Int, over channel: Channel)
+        -> ForwardingVersion?
+    {
+        let version: ForwardingVersion
+        do throws(ReplyError) { version = try session.admit(origin, version: offered, over: channel) } catch {
+            session.answer(error)
+            return nil
+        }
+        session.answer(ForwardingGreeting.acceptanceReply(version, environment.node))
+        guard channel.isOpen else { return nil }
+        let replies: ForwardedReplies = ForwardedReplies(channel, version)
+        let frontEnd: ForwardedFrontEnd? = version == .frames ? ForwardedFrontEnd(channel, from: origin, self, session, replies) : nil
+        session.beginForwarding(to: replies, through: frontEnd)
+        if let frontEnd { channel.replaceHandler(to: frontEnd) }
+        return version
     }
 
     /// Disconnects the client that has been connected longest without logging in, on whichever loop it is.
@@ -171,6 +193,8 @@ package final class ClientService {
             for session in Array(sessions.values) { disconnectIfExpired(session) }
             if environment.sharedState.outputBudget.isExhausted { environment.reportShortage(of: .replyMemory) }
             environment.sharedReadLanes.releaseUnusedLanes()
+            idleFrontEnds.sweep()
+            environment.masterConnections.sweep()
             scheduleSweep()
         }
     }

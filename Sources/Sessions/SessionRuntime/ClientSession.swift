@@ -2,7 +2,7 @@ import AdminAPI
 import AdminService
 package import Authentication
 package import ClusterModel
-package import EventLoop
+import EventLoop
 import LocalDatabase
 package import MariaDBConnector
 package import MySQLProtocol
@@ -65,7 +65,7 @@ package final class ClientSession: IterationEndWork {
         let local = statementDriver.localExecutor.connection.lexicalMode
         return inPlace(&scope.state) { $0.lexicalModes(local: local).primary }
     }
-    var isDriver: Bool { scope.state.isDriverClient }
+    package var isDriver: Bool { scope.state.isDriverClient }
     var gateway: AdmittedGateway? { scope.gateway }
     var isInTransaction: Bool { scope.state.inTransaction }
     var isIdle: Bool { unansweredRequestCount == 0 && pipeline.isEmpty }
@@ -162,11 +162,14 @@ package final class ClientSession: IterationEndWork {
     }
 
     /// On a gateway: has the master check the login. On success, `done` receives the proof of the gateway's certificate, if there is one.
+    ///
+    /// - Parameter database: a database that the session enters with its login, which fails if it cannot.
     package func logInAtMaster(
-        user: [UInt8], _ options: LoginOptions, saltSeed: [UInt8], _ relay: any LoginRelay, done: @escaping (Result<String?, ReplyError>) -> Void
+        user: [UInt8], _ options: LoginOptions, database: [UInt8]?, saltSeed: [UInt8], _ relay: any LoginRelay,
+        done: @escaping (Result<String?, ReplyError>) -> Void
     ) {
         let login: GatewayLogin = GatewayLogin(user: user, options, saltSeed: saltSeed, certificateHash: identity.serverCertificateHash, relay)
-        statementDriver.logInAtMaster(login, done: done)
+        statementDriver.logInAtMaster(login, database: database, done: done)
     }
 
     private func check(_ login: RelayedLogin) {
@@ -184,44 +187,29 @@ package final class ClientSession: IterationEndWork {
         }
     }
 
-    /// Answers a slave's `.forwarded` greeting. If the session is accepted, all later replies use the forwarding protocol.
-    ///
-    /// - Returns: the version, if it was accepted. With `ForwardingVersion.frames`, the channel has another handler from now on.
-    package func acceptForwarding(from slave: NodeID, version offered: Int, over channel: Channel) -> ForwardingVersion? {
-        let version: ForwardingVersion
-        do throws(ReplyError) { version = try ForwardingGreeting.admit(slave, version: offered, environment.node) } catch {
-            answer(error)
-            return nil
+    func admit(_ origin: ForwardingOrigin, version offered: Int, over channel: Channel) throws(ReplyError) -> ForwardingVersion {
+        switch origin {
+        case .slave(let id):
+            guard environment.sharedState.encryption.allowsNodeConnection(channel) else { throw .authRequired }
+            let version: ForwardingVersion = try ForwardingGreeting.admit(id, version: offered, environment.node)
+            forwardingSlave = id
+            return version
+        case .gateway(let instance):
+            let admission: AdmittedGateway? = environment.sharedState.admission(of: instance)
+            scope.gateway = try ForwardingGreeting.admit(admission, keyID: channel.transport?.gatewayKeyID, version: offered, environment.node)
+            return .frames
         }
-        forwardingSlave = slave
-        return beginForwarding(version, over: channel)
     }
 
-    /// Answers a gateway's `.gateway-session` greeting. If the session is accepted, the channel has another handler from now on.
-    package func acceptGateway(_ instance: String, version: Int, over channel: Channel) {
-        let admission: AdmittedGateway? = environment.sharedState.admission(of: instance)
-        do throws(ReplyError) {
-            scope.gateway = try ForwardingGreeting.admit(admission, keyID: channel.transport?.gatewayKeyID, version: version, environment.node)
-        } catch {
-            return answer(error)
-        }
-        _ = beginForwarding(.frames, over: channel)
-    }
-
-    private func beginForwarding(_ version: ForwardingVersion, over channel: Channel) -> ForwardingVersion? {
-        answer(ForwardingGreeting.acceptanceReply(version, environment.node))
-        guard channel.isOpen else { return nil }
-        let replies = ForwardedReplies(channel, version)
+    /// - Parameter frontEnd: the one that replaces the present one, if any.
+    func beginForwarding(to replies: ForwardedReplies, through frontEnd: (any FrontEnd)? = nil) {
+        if let frontEnd { client = frontEnd }
         slaveReplies = replies
         scope.replies.clientSink = replies
         scope.replies.checksRows = false
         scope.state.becameForwarded()
-        if version == .frames {
-            let frontEnd: ForwardedFrontEnd = ForwardedFrontEnd(channel, self, outputBytesMax: environment.settings.limits.outputBufferBytes)
-            client = frontEnd
-            channel.replaceHandler(to: frontEnd)
-        }
-        return version
+        // Each step may have its options before it, and the response to a challenge comes behind them all.
+        pipeline.queuedCountMin = 2 * ForwardingStep.sentAheadCountMax + 1
     }
 
     /// Returns the slave's request for the queue, or performs it now if it belongs to the running statement.
@@ -356,6 +344,9 @@ package final class ClientSession: IterationEndWork {
             reset()
             scope.localState.databaseChanged(to: kept)
             answer([])
+        case .validate:
+            let isUsable: Bool = !scope.state.isStuck && statementDriver.forwardingExecutor?.isLoginLost != true
+            answer(isUsable ? nil : ReplyError(.connectionLost, "this session has lost its state, and cannot go on; connect again"), or: [])
         case .closeCursor(let statement): statementDriver.closeCursor(statement)
         case .commitID(let id): statementDriver.storeCommitID(id)
         case .relayedLogin(let login): check(login)

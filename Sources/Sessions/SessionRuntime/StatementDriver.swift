@@ -311,8 +311,8 @@ final class StatementDriver {
 
     // MARK: Other requests
 
-    func logInAtMaster(_ login: GatewayLogin, done: @escaping MasterLogin.Completion) {
-        MasterLogin(scope: scope, executor: ensureForwardingExecutor(), login: login).run(done: done)
+    func logInAtMaster(_ login: GatewayLogin, database: [UInt8]?, done: @escaping MasterLogin.Completion) {
+        MasterLogin(scope: scope, executor: ensureForwardingExecutor(), login: login, database: database).run(done: done)
     }
 
     func closeCursor(_ statement: UInt32) {

@@ -115,8 +115,9 @@ final class TextFrontEnd: ChannelHandler, FrontEnd {
             replies.writer.format = format
             session.answer(.format(format))
         case .forwarded(let slave, let version):
-            isForwarded = session.acceptForwarding(from: slave, version: version, over: channel) == .text || isForwarded
-        case .gatewaySession(let instance, let version): session.acceptGateway(instance, version: version, over: channel)
+            isForwarded = acceptor.service.acceptForwarding(of: session, from: .slave(slave), version: version, over: channel) == .text || isForwarded
+        case .gatewaySession(let instance, let version):
+            _ = acceptor.service.acceptForwarding(of: session, from: .gateway(instance: instance), version: version, over: channel)
         default: session.answer(ReplyError(.badRequest, "this command is not available here"))
         }
     }

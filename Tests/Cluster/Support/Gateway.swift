@@ -1,9 +1,9 @@
 import ClusterHarness
 
 extension Machines {
-    func startGateway(_ name: String = "gateway", port: UInt16, through node: NodeProcess, waitMs: Int? = nil) throws {
+    func startGateway(_ name: String = "gateway", port: UInt16, through node: NodeProcess, waitMs: Int? = nil, _ variables: [String] = []) throws {
         let arguments = ["--role", "gateway", "--master", "127.0.0.1:\(node.port)", "--mysql-listen", "127.0.0.1:\(port)", "--http-listen", "off"]
-        try start(name, waitMs.map { ["DDBNODE_FAILOVER_CLIENT_WAIT_MS=\($0)"] } ?? [], arguments)
+        try start(name, variables + (waitMs.map { ["DDBNODE_FAILOVER_CLIENT_WAIT_MS=\($0)"] } ?? []), arguments)
         try waitUntil("the gateway listens") { (try? Client(port: port)) != nil }
     }
 }

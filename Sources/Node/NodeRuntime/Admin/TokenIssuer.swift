@@ -98,9 +98,10 @@ import TLS
         do throws(ConfigProblems) { own = try source.load().get() } catch {
             throw ReplyError(.badRequest, "the configuration of the node that issued the token has an error; run ddbnode doctor there")
         }
+        // Release 0.3.0 does not know this key, and a later one writes it by itself.
+        let inherited: [String] = own.origins.filter { $0.value == .defaults && $0.key != ClusterKeys.whenUnavailable }.map(\.key)
         return JoinGrant.Layers(
-            cluster: context.clusterConfiguration.text,
-            settings: own.settings.sharedSettingsJSON(and: own.origins.filter { $0.value == .defaults }.map(\.key)),
+            cluster: context.clusterConfiguration.text, settings: own.settings.sharedSettingsJSON(and: inherited),
             options: Dictionary(own.settings.database.options.map { ($0.name, $0.value) }) { first, _ in first })
     }
 }

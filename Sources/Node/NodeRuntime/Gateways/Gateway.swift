@@ -104,7 +104,9 @@ import TextFrontEnd
         for address in locator.timePassed(milliseconds: Self.tickMs) { links[address]?.restart(because: "does not answer") }
         followMaster()
         let nowMs: Int = EventLoop.nowMs()
-        if master == nil, nowMs - masterHeardMs >= electionTimeoutMs { clients.broadcast { $0.masterFellSilent() } }
+        // The network may only have stalled, so requests wait for their master as long as they would wait for another.
+        let patienceMs: Int = max(electionTimeoutMs, locator.isFormerMasterReplaced ? 0 : settings.failover.clientWaitForMasterMs)
+        if master == nil, nowMs - masterHeardMs >= patienceMs { clients.broadcast { $0.masterFellSilent() } }
         if nowMs - lastReportMs >= MasterLocator.reportIntervalMs {
             sendReport()
             logMissingMaster()

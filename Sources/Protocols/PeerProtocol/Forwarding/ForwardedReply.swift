@@ -9,7 +9,7 @@ import StatementGate
 package enum ForwardedReply {
     enum Kind: UInt8 {
         case column = 1, lastColumn, row, rowPiece, ended, failed, done, sessionState, prepared, wantsFile, progress, announcedResult
-        case carriedVariables, rows, authChallenge
+        case carriedVariables, rows, authChallenge, sessionBegan
     }
 
     /// A part must be able to hold the largest row that is forwarded in one piece, and its header.
@@ -34,6 +34,8 @@ package enum ForwardedReply {
     case sessionState(MasterSessionReport)
     /// The state after the master has turned the session's user variables into settings. It belongs to no reply.
     case carriedVariables(MasterSessionReport)
+    /// All earlier parts belong to the connection's former session. No `sessionState` follows.
+    case sessionBegan(MasterTerm?)
 
     /// Returns nil if the packet is malformed or of an unknown kind.
     package init?(_ payload: UnsafeRawBufferPointer, _ version: ForwardingVersion) {
@@ -48,6 +50,7 @@ package enum ForwardedReply {
             case .rowPiece: self = .rowPiece(try PayloadChunk(&reader))
             case .wantsFile: self = .wantsFile([UInt8](rest))
             case .authChallenge: self = .authChallenge([UInt8](rest))
+            case .sessionBegan: self = .sessionBegan(rest.isEmpty ? nil : MasterTerm(rawValue: try reader.integer(UInt64.self)))
             case .progress: self = .progress([UInt8](rest))
             case .prepared: self = .prepared(try PreparedStatement(&reader))
             case .ended: self = .ended(try ResultEnd(&reader, version))
@@ -81,6 +84,7 @@ package enum ForwardedReply {
         case .prepared(let statement): frame += statement.forwardingBytes
         case .wantsFile(let bytes), .progress(let bytes), .authChallenge(let bytes): frame += bytes
         case .ended(let end), .announcedResult(let end): end.encode(version, into: &frame)
+        case .sessionBegan(let term): if let term { frame.append(littleEndian: term.rawValue) }
         case .failed(let error): frame += error.forwardingBytes
         case .done(let fields): frame += fields.flatMap(\.forwardingBytes)
         case .sessionState(let report), .carriedVariables(let report): report.encode(into: &frame)
@@ -97,6 +101,7 @@ package enum ForwardedReply {
         case .wantsFile: .wantsFile
         case .progress: .progress
         case .authChallenge: .authChallenge
+        case .sessionBegan: .sessionBegan
         case .ended: .ended
         case .announcedResult: .announcedResult
         case .failed: .failed

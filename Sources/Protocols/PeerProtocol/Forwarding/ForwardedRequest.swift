@@ -31,10 +31,14 @@ package enum ForwardedRequest: Equatable, Sendable {
     case filePart([UInt8])
     /// Kills the running statement. This has no reply.
     case interruption
+    /// Ends the session as the end of its connection would. This has no reply, and only `beginSession` may follow.
+    case endSession
+    /// Begins another session on the connection. The reply is `ForwardedReply.sessionBegan`, or the end of the connection.
+    case beginSession
 
     enum Kind: UInt8 {
         case preparation = 1, execution, fetch, closeCursor, fieldList, loginOptions, login, filePart, interruption, commitID, identity, runOptions
-        case query, transactionID, consistency, outcome, relayedLogin, authResponse, database, checkNames
+        case query, transactionID, consistency, outcome, relayedLogin, authResponse, database, checkNames, endSession, beginSession
     }
 
     /// Whether a frame that begins with this byte is a statement, which may be answered with an error instead of being read.
@@ -65,6 +69,8 @@ package enum ForwardedRequest: Equatable, Sendable {
         case .runOptions: try RunOptions(&reader).map { .runOptions($0) }
         case .filePart: .filePart([UInt8](reader.unreadBytes))
         case .interruption: .interruption
+        case .endSession: .endSession
+        case .beginSession: .beginSession
         case .database: .database([UInt8](reader.unreadBytes))
         case .checkNames: .checkNames(Set(reader.unreadBytes.split(separator: 0).map { String(decoding: $0, as: UTF8.self) }))
         case .commitID: TransactionID(reader.remainingText).map { .commitID($0) }
@@ -144,6 +150,8 @@ package enum ForwardedRequest: Equatable, Sendable {
             begin(.filePart)
             frame += bytes
         case .interruption: begin(.interruption)
+        case .endSession: begin(.endSession)
+        case .beginSession: begin(.beginSession)
         }
     }
 

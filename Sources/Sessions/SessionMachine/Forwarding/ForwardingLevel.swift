@@ -12,5 +12,8 @@ package enum ForwardingLevel: UInt8, Comparable, Sendable {
 
     package static let current: ForwardingLevel = .fencedRecovery
 
+    /// Whether the master serves one session after another on a connection, and reads a session's first steps together.
+    package var reusesConnections: Bool { self >= .fencedRecovery }
+
     package static func < (one: ForwardingLevel, other: ForwardingLevel) -> Bool { one.rawValue < other.rawValue }
 }

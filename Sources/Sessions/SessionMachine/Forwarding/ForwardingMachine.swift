@@ -1,13 +1,15 @@
 package import ClusterModel
-import MySQLProtocol
+package import MySQLProtocol
 import StatementGate
 
-/// A slave session's side of the forwarding protocol. It sends one step at a time, and decides what a broken connection means for the
-/// statement in flight.
+/// A slave session's side of the forwarding protocol. It sends the steps that open a session together and all others one at a time, and
+/// decides what a broken connection means for the statement in flight.
 package struct ForwardingMachine {
     package enum Action {
-        /// Dial the master, then call `connected` or `connectionLost`.
+        /// Get a connection to the master, then call `connected` or `connectionLost`.
         case connect
+        /// The connections that other sessions have left are probably broken.
+        case closeIdleConnections
         case send(ForwardingStep)
         /// Send these ahead of the statement that follows. They have no reply.
         indirect case sendOptions(RunOptions)
@@ -51,6 +53,10 @@ package struct ForwardingMachine {
         var steps: [ForwardingStep]
         /// False for a request that does not depend on the session's transaction, such as `.outcome`.
         var isStatement = false
+        /// The number of steps behind the first that have been sent too.
+        var sentAheadCount: Int = 0
+        /// Whether an earlier session has used the connection.
+        var isConnectionReused: Bool = false
         var isIdempotent = false
         /// Whether the session can run nothing without its login on the master.
         var endsWithLogin: Bool = false
@@ -142,8 +148,9 @@ package struct ForwardingMachine {
     }
 
     /// Opens the session's connection in order to check its login. It succeeds with the fields of the master's reply.
-    package mutating func logIn() -> [Action] {
-        var new: Exchange = Exchange(steps: replayProgress.openingSteps(hasAccount: true))
+    package mutating func logIn(_ options: LoginOptions, database: [UInt8]?) -> [Action] {
+        var new: Exchange = Exchange(steps: replayProgress.openingSteps(hasAccount: true) + [.options(options, isDriver: true)])
+        if let database { new.steps.append(.database(database)) }
         new.loginFields = []
         return beginExchange(new)
     }
@@ -172,21 +179,39 @@ package struct ForwardingMachine {
         if case .checkNames = step, masterLevel < .fencedRecovery { return finishExchange(.succeeded()) }
         exchange.replyEnd = nil
         exchange.hasRelayedReply = false
+        guard exchange.sentAheadCount == 0 else {
+            exchange.sentAheadCount -= 1
+            return []
+        }
         let actions: [Action] = step.isReplyRelayed && exchange.isInterrupted ? [.send(step), .sendInterrupt] : [.send(step)]
         guard !exchange.options.isEmpty else { return actions }
         var options: RunOptions = exchange.options
-        guard case .statement = step else {
-            // The master delays other sessions' inserts during every step of a replay.
-            let isAnnounced = options.pinnedValues != nil && acceptsOptions
-            return isAnnounced ? [.sendOptions(RunOptions(pinnedValues: PinnedValues()))] + actions : actions
-        }
+        guard case .statement(let statement) = step else { return announcement + actions }
         if masterLevel < .fencedRecovery {
+            // Such a master looks for a hidden write only in a plain read.
+            let kind: Classification = statement.classification
+            if options.isRepetition, !session.pins.mayHaveTransaction, kind.isRepeatableRead, !kind.isPlainRead {
+                return finishExchange(.rejected(.masterConnectionLost))
+            }
             options.pinnedValues?.insertID = 0
             options.pinnedValues?.term = nil
         }
         if acceptsOptions { return [.sendOptions(options)] + actions }
         exchange.options = RunOptions()
         return options.isRepetition || options.pinnedValues != nil ? finishExchange(.rejected(.masterConnectionLost)) : actions
+    }
+
+    /// The master delays other sessions' inserts during every step of a replay.
+    private var announcement: [Action] {
+        exchange.options.pinnedValues != nil && acceptsOptions ? [.sendOptions(RunOptions(pinnedValues: PinnedValues()))] : []
+    }
+
+    /// Call this when the first step of a new session has been sent. The client's own request waits for the replies to all these steps.
+    private mutating func sendAhead() -> [Action] {
+        guard masterLevel.reusesConnections else { return [] }
+        let steps: ArraySlice<ForwardingStep> = exchange.steps.dropFirst().prefix(ForwardingStep.sentAheadCountMax - 1).prefix(while: \.maySendAhead)
+        exchange.sentAheadCount = steps.count
+        return steps.flatMap { announcement + [.send($0)] }
     }
 
     private mutating func finishExchange(_ outcome: ExecutionOutcome) -> [Action] {
@@ -201,23 +226,31 @@ package struct ForwardingMachine {
 
     // MARK: Replies
 
-    package mutating func connected() -> [Action] {
+    /// - Parameter knownLevel: the master's level, if an earlier session has used the connection.
+    package mutating func connected(knownLevel: ForwardingLevel? = nil) -> [Action] {
         connectionPhase = .open
-        return sendNextStep()
+        guard let knownLevel else { return sendNextStep() }
+        exchange.isConnectionReused = true
+        adopt(knownLevel)
+        return [.send(.greeting)] + sendAhead()
     }
 
     /// Returns nil if no greeting was sent, which is a protocol violation.
     package mutating func greetingAccepted(level: ForwardingLevel = .statements, term: MasterTerm? = nil) -> [Action]? {
         guard case .greeting? = exchange.steps.first else { return nil }
+        if !exchange.isConnectionReused { adopt(level) }
         replayProgress.recordSuccess(.greeting)
-        masterLevel = level
         masterTerm = term
-        sendsIDWithCommit = level >= .checkedReplay
         exchange.steps.removeFirst()
+        return exchange.isConnectionReused ? sendNextStep() : sendNextStep() + sendAhead()
+    }
+
+    private mutating func adopt(_ level: ForwardingLevel) {
+        masterLevel = level
+        sendsIDWithCommit = level >= .checkedReplay
         // A login resets the session on the master, so the identity follows it.
-        let index = if case .login? = exchange.steps.first { 1 } else { 0 }
+        let index = if case .login? = exchange.steps.dropFirst().first { 2 } else { 1 }
         if acceptsOptions { exchange.steps.insert(.identity, at: index) }
-        return sendNextStep()
     }
 
     /// Decides what to do with one part of a reply. `end` is nil if more parts follow.
@@ -285,7 +318,14 @@ package struct ForwardingMachine {
         }
         exchange.steps.removeFirst()
         if case .commitID(let id) = step { return commitIDStored(id, error: exchange.error) }
-        if let error = exchange.error { return precedingStepRejected(step, error) }
+        if let error = exchange.error {
+            // The steps that were sent ahead have run without this one, so their session must end. It has no other state yet.
+            let endsSession: Bool = exchange.sentAheadCount > 0 || exchange.loginFields != nil
+            let actions: [Action] = precedingStepRejected(step, error)
+            guard endsSession, connectionPhase == .open else { return actions }
+            resetConnectionState()
+            return [.disconnect] + actions
+        }
         if case .login = step, case .fields(let fields) = end, exchange.loginFields != nil { exchange.loginFields = fields }
         if case .outcome = step { return finishExchange(Self.outcome(end)) }
         if case .checkNames = step { return finishExchange(Self.outcome(end)) }
@@ -334,6 +374,7 @@ package struct ForwardingMachine {
             let denied = ReplyError(.auth, "the master does not let this account in (\(error.messageText)); this was not run")
             return [.disconnect] + finishExchange(.rejected(error.code == .node(.auth) && exchange.loginFields == nil ? denied : error))
         case .outcome, .checkNames, .commitID, .beginSnapshot: return finishExchange(.rejected(error))
+        case .database where exchange.loginFields != nil: return finishExchange(.rejected(error))
         case .database: return finishExchange(.rejected(error.addingContext("the master's answer to this session's USE; this was not run")))
         case .setting(let sql, let version):
             let text = String(decoding: sql.prefix(80).filter { $0 >= 0x20 }, as: UTF8.self)
@@ -351,6 +392,7 @@ package struct ForwardingMachine {
 
     /// Handles a connection that broke, could not be opened, or was abandoned.
     package mutating func connectionLost(reason: String) -> [Action] {
+        if exchange.isConnectionReused, case .greeting? = exchange.steps.first { return replaceStaleConnection() }
         let current: Exchange = exchange
         guard isRequestInFlight else {
             return abandonConnection(reason: current.error.map { "the master answered \($0.codeAndMessage)" } ?? reason)
@@ -381,6 +423,14 @@ package struct ForwardingMachine {
         session.isAutocommitOff = wasAutocommitOff
         let write = current.commitID == nil ? LostWrite(result: current.announcedResult, hasReachedClient: current.hasRelayedReply) : nil
         return [.disconnect] + finishExchange(.commitInDoubt(id, lostOtherState: lostOtherState, autocommit: write))
+    }
+
+    /// The master has not begun this session, and may have closed the connection before the session took it.
+    private mutating func replaceStaleConnection() -> [Action] {
+        exchange.steps.removeAll { if case .identity = $0 { true } else { false } }
+        (exchange.isConnectionReused, exchange.sentAheadCount) = (false, 0)
+        (connectionPhase, masterLevel, sendsIDWithCommit) = (.connecting, .statements, false)
+        return [.disconnect, .closeIdleConnections, .connect]
     }
 
     /// Closes the connection when no statement can have run. Lost state is reported to the current statement, or else to the next one.

@@ -30,6 +30,20 @@ package enum ForwardingStep {
     /// The reply to `checkNames` if none does. Any other success means that one may.
     package static let noLastingWritesReply: [ReplyField] = [.bareKey("none")]
 
+    /// The number of steps that may be sent before the first of them is answered.
+    package static let sentAheadCountMax: Int = 32
+    /// The master reads requests of at most 4096 bytes before a login.
+    private static let sentAheadBytesMax: Int = 2048
+
+    /// Whether the step may be sent to a new session before the earlier steps are answered. Its effects end with that session.
+    var maySendAhead: Bool {
+        switch self {
+        case .login, .identity, .options, .autocommitOff, .consistency: true
+        case .database(let bytes), .setting(let bytes, _): bytes.count <= Self.sentAheadBytesMax
+        case .greeting, .transactionID, .commitID, .beginSnapshot, .statement, .closeCursor, .outcome, .checkNames: false
+        }
+    }
+
     /// Whether the master's reply to this step is passed on to the client.
     var isReplyRelayed: Bool {
         switch self {

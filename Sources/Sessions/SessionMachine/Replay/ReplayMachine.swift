@@ -66,6 +66,7 @@ package struct ReplayMachine {
     /// The number of replays since the last reply to the client.
     private var attemptCount = 0
     private var lexicalMode: LexicalMode = .standard
+    private var chain: TransactionChain = TransactionChain()
     private var lastingWrites: LastingWrites = LastingWrites()
     /// The time at which the current request first lost its connection.
     private var lostAtMs: Int?
@@ -74,6 +75,9 @@ package struct ReplayMachine {
 
     /// Whether the session's transaction could be replayed now.
     package var isRecording: Bool { if case nil = record { false } else { true } }
+
+    /// Whether `statementEnded` needs the summary of the current reply.
+    package var needsSummary: Bool { isRecording || chain.isBeginningAnother }
 
     /// Whether the transaction could be replayed if its master were replaced at this moment.
     package var canSurviveSwitchover: Bool { record?.holdsNamedLocks == false && (request == nil || !hasExecuted || isRequestRepeatable) }
@@ -94,6 +98,7 @@ package struct ReplayMachine {
         hasClientID = hasID
         attemptCount = 0
         lostAtMs = nil
+        chain.requestBegan()
         if hasID { record = nil }
     }
 
@@ -102,6 +107,7 @@ package struct ReplayMachine {
         guard case .running = phase else { return }
         self.statement = statement
         lexicalMode = mode
+        chain.classified(statement, isInTransaction: state.inTransaction, mode: mode)
         let kind: Classification = statement.classification
         // After SET TRANSACTION alone, any other statement is a transaction of its own, which commits.
         if record?.hasBegun == false, !kind.beginsTransaction, !kind.setsOnlyNextTransaction { record = nil }
@@ -128,7 +134,8 @@ package struct ReplayMachine {
         case .idle, .awaitingChange, .confirmingRollback: return nil
         case .replaying(let index):
             if reply.heldError != nil { return awaitChange(.replayFailed, node, nowMs: nowMs) }
-            guard reply.checksum == record?.entries[index].checksum, !reply.isIncomplete, !state.transactionWrites.contains(.nonTransactional)
+            let isSame: Bool = record?.entries[index].checksum.map { $0 == reply.checksum } ?? (isRecording && reply.error == nil)
+            guard isSame, !reply.isIncomplete, !state.transactionWrites.contains(.nonTransactional)
             else { return fail() }
             record?.entryReplayed(index, in: state.term(node))
             return replay(from: index + 1)
@@ -137,6 +144,12 @@ package struct ReplayMachine {
                 if hasExecuted, request?.form.isPreparation == false { hasLastStatementFailed = reply.error != nil }
                 if hasExecuted, let statement { lastingWrites.statementEnded(statement, state, mode: lexicalMode) }
                 extendRecord(reply, values, state, node)
+                if chain.isBeginningAnother, !isRecording, hasExecuted, reply.error == nil, !hasClientID, node.replaysTransactions {
+                    record = state.checkpoint(mode: lexicalMode, with: .transaction).map {
+                        TransactionRecord(continuing: $0, masterGeneration: node.masterGeneration)
+                    }
+                }
+                chain.statementEnded(state)
                 phase = .idle
                 request = nil
                 return nil

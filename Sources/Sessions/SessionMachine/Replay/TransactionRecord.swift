@@ -24,7 +24,8 @@ package struct TransactionRecord {
         package let sql: [UInt8]
         package let form: StatementForm
         package fileprivate(set) var values: PinnedValues
-        let checksum: UInt64
+        /// Nil if the client has sent no such statement by itself. Any success will then do.
+        let checksum: UInt64?
         /// Whether the server has reported that the statement wrote to transactional tables only.
         package fileprivate(set) var isConfirmed: Bool = false
     }
@@ -52,6 +53,13 @@ package struct TransactionRecord {
         self.checkpoint = checkpoint
         self.masterGeneration = masterGeneration
         lastInsertID = checkpoint.lastInsertID
+    }
+
+    /// The record of a transaction that the client has begun together with the end of another.
+    init(continuing checkpoint: SessionCheckpoint, masterGeneration: Int) {
+        self.init(checkpoint, masterGeneration: masterGeneration)
+        entries = [Entry(sql: Array("START TRANSACTION".utf8), form: .text, values: PinnedValues(), checksum: nil, isConfirmed: true)]
+        hasBeginStatement = true
     }
 
     /// A rollback returns the session to its checkpoint, except that LAST_INSERT_ID() keeps its current value.

@@ -50,6 +50,8 @@ package struct LocalState {
     /// With these errors, `XA COMMIT` and `XA ROLLBACK` have ended the transaction.
     private static let xaRolledBackErrorNumbers: Set<UInt32> = [1402, 1613, 1614]
 
+    private static let routineSourcesMax: Int = 1000
+
     private var connection = ConnectionState()
     package private(set) var transactionIDStatus = TransactionIDStatus.intact
     package private(set) var preparedStatements = PreparedStatements()
@@ -69,7 +71,9 @@ package struct LocalState {
     /// The number of times that the session has lost or given up its connection, or the diagnostics in it.
     private(set) var diagnosticsLossCount: Int = 0
     /// Whether a routine or a trigger may have left more than user variables in the connection.
-    package private(set) var mayHaveRoutineState: Bool = false
+    package var mayHaveRoutineState: Bool { routineSources?.isEmpty != true }
+    /// The identifiers of the statements that have run such a routine or trigger. Nil if they are not known.
+    package private(set) var routineSources: Set<String>? = []
     private var hasUncopyableSettings: Bool = false
     private var hasSetUserVariables: Bool = false
     private var wasLastStatementWrite = false
@@ -99,7 +103,9 @@ package struct LocalState {
     // MARK: Statements
 
     /// Records the effects of a statement that the database ran, whether or not it succeeded.
-    package mutating func recordExecution(_ kind: Classification) {
+    ///
+    /// - Parameter identifiers: returns those of the statement, or nil if they are not known.
+    package mutating func recordExecution(_ kind: Classification, identifiers: () -> Set<String>? = { nil }) {
         let facts = kind.sessionFacts
         wasLastStatementWrite = kind.isWrite
         didLastRequestSetNextTransaction = facts.contains(.setsNextTransaction)
@@ -111,7 +117,7 @@ package struct LocalState {
         guard !facts.isEmpty else { return }
 
         if facts.contains(.setsUserVariable) { hasSetUserVariables = true }
-        if facts.contains(.callsRoutine) { mayHaveRoutineState = true }
+        if facts.contains(.callsRoutine) { recordRoutineSource(kind, identifiers) }
         for (fact, pin) in Self.pinsAddedByFact where !facts.isDisjoint(with: fact) { connection.pins.insert(pin) }
         for (fact, pin) in Self.pinsRemovedByFact where facts.contains(fact) { connection.pins.remove(pin) }
     }
@@ -119,16 +125,23 @@ package struct LocalState {
     /// Call after `recordExecution`. Returns whether the statement may have left state in the connection that does not pin the session.
     ///
     /// - Parameter changedSession: whether the server reported a change of session state.
-    package mutating func recordSuccess(_ kind: Classification, changedSession: Bool) -> Bool {
+    package mutating func recordSuccess(_ kind: Classification, changedSession: Bool, identifiers: () -> Set<String>? = { nil }) -> Bool {
         // A read or write changes the session only through a routine, or through SET STATEMENT, which restores its variables.
         let isHiddenChange =
             changedSession && kind.classes.isSubset(of: Self.readAndWriteClasses) && kind.sessionFacts.isDisjoint(with: Self.factsChangingSession)
         let restoresItself = kind.sessionFacts.contains(.setsForStatement)
         if isHiddenChange, !restoresItself { connection.pins.insert(.assignedVariables) }
-        if changedSession, kind.mayChangeData { mayHaveRoutineState = true }
+        if changedSession, kind.mayChangeData { recordRoutineSource(kind, identifiers) }
         preparedStatements.recordPreparations(kind)
         if kind.sessionFacts.contains(.deallocatesStatement), preparedStatements.isEmpty { connection.pins.remove(.preparedStatements) }
         return isHiddenChange && restoresItself
+    }
+
+    private mutating func recordRoutineSource(_ kind: Classification, _ identifiers: () -> Set<String>?) {
+        guard let known = routineSources, known.count < Self.routineSourcesMax, !kind.sessionFacts.contains(.executesPrepared),
+            let names = identifiers()
+        else { return routineSources = nil }
+        routineSources = known.union(names).union([""])
     }
 
     /// Notes a success that is impossible in an aborted XA transaction. `XA RECOVER`, which has a result set, is possible there.
@@ -172,7 +185,7 @@ package struct LocalState {
     /// Removes the pin that `recordExecution` added for a routine.
     package mutating func routineLeftNoState() {
         connection.pins.remove(.assignedVariables)
-        mayHaveRoutineState = false
+        routineSources = []
     }
 
     /// A transaction, or a write under autocommit, has used the characteristics of SET TRANSACTION.
@@ -212,7 +225,7 @@ package struct LocalState {
         connection.pins.remove(.assignedVariables)
         connection.pins.insert(.variables)
         hasSetUserVariables = false
-        mayHaveRoutineState = false
+        routineSources = []
     }
 
     /// The session has moved to another connection, or a query of the node's own has overwritten its warnings and counts.
@@ -258,7 +271,7 @@ package struct LocalState {
         connection.hasEarlySavepoint = false
         hasUncopyableSettings = false
         hasSetUserVariables = false
-        mayHaveRoutineState = false
+        routineSources = []
         preparedStatements = PreparedStatements()
         diagnosticsLost()
     }

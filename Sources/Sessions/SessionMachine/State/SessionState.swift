@@ -361,6 +361,9 @@ package struct SessionState {
         return !pins.isEmpty && pins.isSubset(of: [.transaction, .nextTransaction])
     }
 
+    /// Whether a transaction is open, or has its characteristics already.
+    var hasTransactionState: Bool { !local.pins.union(forwarding.session.pins).isDisjoint(with: [.transaction, .nextTransaction]) }
+
     var mayHoldNamedLocks: Bool { local.pins.contains(.advisoryLocks) || forwarding.session.pins.contains(.advisoryLocks) }
 
     /// The server's report on the open transaction.
@@ -376,8 +379,10 @@ package struct SessionState {
     package var allowsPinnedValues: Bool { !forwarding.session.settings.setsTimestamp && !local.hasUnreplayableSettings }
 
     /// Returns nil unless a driver's session has only state that can be copied to another connection.
-    func checkpoint(mode: LexicalMode) -> SessionCheckpoint? {
-        guard isDriverClient, uncopiedPins.isEmpty, stateLoss == nil, !forwarding.session.isLossUnreported else { return nil }
+    ///
+    /// - Parameter pins: the state that the session must have besides, and that the caller restores.
+    func checkpoint(mode: LexicalMode, with pins: PinReasons = []) -> SessionCheckpoint? {
+        guard isDriverClient, uncopiedPins == pins, stateLoss == nil, !forwarding.session.isLossUnreported else { return nil }
         return SessionCheckpoint(
             settings: forwarding.session.settings, isAutocommitOff: isAutocommitOff, database: local.database, lastInsertID: local.lastInsertID,
             lexicalMode: mode)
@@ -527,7 +532,7 @@ package struct SessionState {
         // Outside a transaction, the effect of these ends with the connection. Pools send them around every use.
         let affectsOnlySession: Bool =
             statement.changesOnlySession || kind.statementCount == 1 && (kind.beginsWriteTransaction || kind.transactionVerb == .commit(chain: false))
-        execution.isIdempotent = isPreparation || kind.isPlainRead || affectsOnlySession && !forwarding.session.pins.contains(.transaction)
+        execution.isIdempotent = isPreparation || kind.isRepeatableRead || affectsOnlySession && !forwarding.session.pins.contains(.transaction)
         if kind.sessionFacts.contains(.advisoryLock), statement.form.executesStatement {
             let call: PlainLockCall? = PlainLockCall(statement.sql, kind, mode: lexicalModes(local: context.connection.lexicalMode).primary)
             execution.releasesLastLock = forwarding.willUseLocks(call)
@@ -612,10 +617,17 @@ package struct SessionState {
         }
     }
 
-    /// Whether a driver's ROLLBACK counts as successful because the connection broke and only the transaction was lost.
-    func isRollbackDoneByLoss(_ kind: Classification) -> Bool {
-        isDriverClient && kind.transactionVerb == .rollback(chain: false) && kind.statementCount == 1 && stateLoss == nil
+    /// Returns whether the statement is a driver's ROLLBACK that counts as successful, because only its transaction went with the connection.
+    mutating func completeRollback(_ kind: Classification) -> Bool {
+        guard isDriverClient, kind.transactionVerb == .rollback(chain: false), kind.statementCount == 1, stateLoss?.isReplaceable != false else {
+            return false
+        }
+        if stateLoss.take()?.wasAutocommitOff == true { forwarding.autocommitChanged(isOff: true) }
+        return true
     }
+
+    /// Whether the session refuses statements until a ROLLBACK that its client will probably never send.
+    package var isStuck: Bool { stateLoss?.isIgnoredByClient == true }
 
     // MARK: Loss
 

@@ -31,6 +31,10 @@ struct StateLoss {
     let isCleanRollback: Bool
     /// Whether the statement that met the loss may have reached the database.
     let mayHaveRun: Bool
+    /// Whether the session can go on once its transaction has ended.
+    let isReplaceable: Bool
+    /// Whether the client has no transaction in mind, because its BEGIN has failed or it has gone on without a ROLLBACK.
+    private(set) var isIgnoredByClient: Bool = false
 
     /// Returns nil if the failed statement leaves nothing that later statements could depend on.
     ///
@@ -47,6 +51,8 @@ struct StateLoss {
         errorCode = if case .node(let code)? = refusal { code } else { .connectionLost }
         isCleanRollback = lost.mayHaveTransaction && lost.isSubset(of: Self.replaceablePins) && !(mayHaveRun && kind.mayCommitTransaction)
         self.mayHaveRun = mayHaveRun
+        isReplaceable = lost.isSubset(of: Self.replaceablePins)
+        isIgnoredByClient = neverBegan
         self.reportedInTurn = turn
     }
 
@@ -58,6 +64,7 @@ struct StateLoss {
         reportedInTurn = 0
         isCleanRollback = true
         mayHaveRun = false
+        isReplaceable = true
         unreportedError = error
     }
 
@@ -84,6 +91,7 @@ struct StateLoss {
 
     /// Records a refused statement. If it was a BEGIN, the statements after it must be refused too, or they would run under autocommit.
     mutating func recordRefusal(_ kind: Classification?) {
+        defer { isIgnoredByClient = awaitsRollback }
         guard let kind, kind.opensTransaction else { return }
         awaitsRollback = true
         if kind.transactionVerb == .setAutocommit(false) { wasAutocommitOff = true }

@@ -29,6 +29,8 @@ package enum ClientRequest: Equatable, Sendable {
     case checkNames(Set<String>)
     /// Discards the session's state, except for its current database.
     case resetConnection
+    /// A driver asks whether it can still use its connection.
+    case validate
     case closeCursor(UInt32)
     /// An invalid request. It gets this error, and the connection stays open.
     case malformed(ReplyError)
@@ -41,7 +43,7 @@ package enum ClientRequest: Equatable, Sendable {
         switch self {
         case .command(.auth), .logIn, .logInAgain: true
         case .statement, .command, .begin, .relayedLogin, .identity, .runOptions, .commitID, .closeCursor, .malformed, .fatal, .database,
-            .checkNames, .resetConnection:
+            .checkNames, .resetConnection, .validate:
             false
         }
     }
@@ -77,7 +79,7 @@ extension ClientRequest {
         case .consistency(let level)?: self = .command(.consistency(level))
         case .outcome(let id)?: self = .command(.outcome(id))
         case .filePart?, .interruption?, .authResponse?: return nil
-        case nil: self = .fatal(Self.invalidRequest)
+        case nil, .endSession?, .beginSession?: self = .fatal(Self.invalidRequest)
         }
     }
 

@@ -17,6 +17,8 @@ struct RequestPipeline {
     private var bytesChargedToBudget = 0
     /// Reading pauses behind a queued login, because the size limit of later requests depends on whether the login succeeds.
     private var hasQueuedLogin = false
+    /// Reading goes on up to this many requests, even if `limits.pipelinedRequests` is lower.
+    var queuedCountMin: Int = 0
     /// Requests are numbered from 1, in the order of their arrival.
     private(set) var lastReceivedNumber: UInt64 = 0, lastBegunNumber: UInt64 = 0
 
@@ -24,7 +26,8 @@ struct RequestPipeline {
 
     var isEmpty: Bool { queuedRequests.isEmpty }
     var isFull: Bool {
-        hasQueuedLogin || queuedRequests.count >= environment.settings.limits.pipelinedRequestsMax || queuedBytes > Self.queuedBytesMax
+        hasQueuedLogin || queuedRequests.count >= max(queuedCountMin, environment.settings.limits.pipelinedRequestsMax)
+            || queuedBytes > Self.queuedBytesMax
     }
 
     /// The next request, if it is a text statement.

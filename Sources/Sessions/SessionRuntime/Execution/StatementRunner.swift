@@ -446,7 +446,9 @@ struct StatementRunner {
         }
         executor.sharedReads.recordReadSpeed(from: statement, stream, result)
         recordEffects(of: statement, on: connection)
-        if scope.localState.recordSuccess(statement.classification, changedSession: stream.changedSession) { connection.residue.needsReset = true }
+        if scope.localState.recordSuccess(statement.classification, changedSession: stream.changedSession, identifiers: identifiers(of: statement)) {
+            connection.residue.needsReset = true
+        }
         if statement.statement.form.executesStatement {
             scope.localState.recordProgress(statement.classification, hasGTID: stream.gtid != nil, hasResultSet: stream.hasResultSet)
         }
@@ -492,6 +494,12 @@ struct StatementRunner {
         guard error.number == 1227, statement.classification.namesDefiner, scope.identity.account == nil else { return error.reply }
         return error.reply.addingContext(
             "clients without an account cannot name another DEFINER: remove the clause, or set authentication to accounts")
+    }
+
+    private func identifiers(of local: LocalStatement) -> () -> Set<String>? {
+        // The text was read in the present mode, unless it has changed that.
+        let mode: LexicalMode? = local.classification.changesSettings ? nil : connections.lexicalMode
+        return { mode.flatMap { SessionFunctions.identifiers(in: local.statement.sql, mode: $0) } }
     }
 
     private func connectionLost(_ statement: LocalStatement, _ error: DatabaseError, _ stream: ReplyStream, _ lease: ConnectionLease) {
@@ -547,7 +555,7 @@ struct StatementRunner {
             environment.role == .master
             ? ReplyError(.notReady, "the master is being changed, and nothing of this was done; try again shortly")
             : ReplyError(.notMaster, "this changes data, possibly through a function, and a slave is read-only; \(advice)")
-        if statement.options.isRepetition, statement.classification.isPlainRead { error = .notRepeated("it writes through a view") }
+        if statement.options.isRepetition, statement.classification.isRepeatableRead { error = .notRepeated("it writes through a view") }
         if mayBeRerouted { return statement.onOutcome(.rejected(error)) }
         stream.sendError(error)
         statement.onOutcome(.failed(error.code))
@@ -596,7 +604,7 @@ struct StatementRunner {
         if statement.classification.mayAdvanceSequence, environment.role == .master {
             scope.localState.sequenceValues.recordPossibleDraw(at: connection.sequencePlace)
         }
-        scope.localState.recordExecution(statement.classification)
+        scope.localState.recordExecution(statement.classification, identifiers: identifiers(of: statement))
         if statement.assignsThroughFunction { scope.localState.functionAssignedVariables() }
     }
 }

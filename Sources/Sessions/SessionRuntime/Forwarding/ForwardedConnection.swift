@@ -4,6 +4,7 @@ import EventLoop
 import MySQLProtocol
 import NodeCore
 import PeerProtocol
+import SessionMachine
 import SystemIO
 import TLS
 
@@ -16,26 +17,43 @@ protocol ForwardedConnectionOwner: AnyObject {
     func connectionEnded(isMalformed: Bool)
 }
 
-/// A slave session's connection to the master node.
+/// A connection from a slave or a gateway to the master node. It belongs to one session at a time.
 final class ForwardedConnection: ChannelHandler, FileReceiver {
     private static let greetingBytesMax = 4096
 
     private let channel: Channel
-    /// Nil once the connection is closed.
-    private var owner: (any ForwardedConnectionOwner)?
+    let master: NodeAddress
+    /// The value of `NodeConditions.masterGeneration` when the connection was dialed.
+    let masterGeneration: Int
+    /// Nil between two sessions, and once the connection is closed.
+    var owner: (any ForwardedConnectionOwner)?
     private var packetReader = PacketReader(payloadBytesMax: ForwardedReply.partBytesMax)
     private var partialGreetingLine: [UInt8]? = []
     private(set) var version: ForwardingVersion = .frames
+    /// Nil until the master has accepted the first greeting.
+    var level: ForwardingLevel?
+    /// Whether the parts that arrive belong to a session that has ended.
+    private var isBetweenSessions: Bool = false
     var onSendBufferDrained: (() -> Void)?
+    /// Called once, when the master has answered or the connection has closed. Its argument is true if the peer or the network has closed it.
+    var onOpeningEnded: ((_ hasFailed: Bool) -> Void)?
 
     /// Takes ownership of the descriptor.
-    init(
-        _ loop: EventLoop, _ descriptor: Int32, _ encryption: Encryption, to address: String, _ owner: any ForwardedConnectionOwner
-    ) throws(SystemError) {
-        self.owner = owner
+    init(_ loop: EventLoop, _ descriptor: Int32, _ encryption: Encryption, to master: NodeAddress, generation: Int) throws(SystemError) {
+        self.master = master
+        masterGeneration = generation
         channel = Channel(loop, try DescriptorReserve.requireUnreserved(descriptor))
         try channel.start(self)
-        encryption.startTLS(channel, to: address)
+        encryption.startTLS(channel, to: "\(master)")
+    }
+
+    var isOpen: Bool { channel.isOpen }
+
+    /// Call this only while no request is in flight.
+    func endSession() {
+        (owner, onSendBufferDrained, isBetweenSessions) = (nil, nil, true)
+        channel.resumeReading()
+        send(.endSession)
     }
 
     func greet(as node: NodeFacts, _ version: ForwardingVersion) {
@@ -78,13 +96,18 @@ final class ForwardedConnection: ChannelHandler, FileReceiver {
 
     private func deliverReplyPart(_ payload: UnsafeRawBufferPointer) -> Bool {
         guard let part = ForwardedReply(payload, version) else { return false }
-        owner?.received(part)
+        if case .sessionBegan = part { isBetweenSessions = false }
+        if !isBetweenSessions { owner?.received(part) }
         return true
     }
 
     private func reportMalformedReply() {
-        guard channel.isOpen else { return }
-        owner?.connectionEnded(isMalformed: true)
+        if channel.isOpen { end(isMalformed: true) }
+    }
+
+    private func end(isMalformed: Bool) {
+        onOpeningEnded.take()?(true)
+        if let owner { owner.connectionEnded(isMalformed: isMalformed) } else { channel.close() }
     }
 
     /// Consumes the greeting line, and returns the bytes that follow it.
@@ -97,7 +120,10 @@ final class ForwardedConnection: ChannelHandler, FileReceiver {
             return UnsafeRawBufferPointer(start: nil, count: 0)
         }
         partialGreetingLine = end == nil ? line : nil
-        if end != nil { owner?.receivedGreetingReply(line) }
+        if end != nil {
+            onOpeningEnded.take()?(false)
+            owner?.receivedGreetingReply(line)
+        }
         return UnsafeRawBufferPointer(rebasing: bytes[(end.map { $0 + 1 } ?? bytes.count)...])
     }
 
@@ -107,10 +133,10 @@ final class ForwardedConnection: ChannelHandler, FileReceiver {
         heard?()
     }
 
-    func inputEnded() { owner?.connectionEnded(isMalformed: false) }
+    func inputEnded() { end(isMalformed: false) }
 
-    func channelClosed(_ end: ChannelCloseReason) {
+    func channelClosed(_ reason: ChannelCloseReason) {
         outputDrained()
-        if end != .closedLocally { owner?.connectionEnded(isMalformed: false) }
+        if reason == .closedLocally { onOpeningEnded.take()?(false) } else { end(isMalformed: false) }
     }
 }

@@ -10,17 +10,23 @@ final class ForwardedReplies: ReplySink {
     private let channel: Channel
     private let version: ForwardingVersion
     private var packetSequenceNumber: UInt8 = 0
+    private var isDetached: Bool = false
 
     init(_ channel: Channel, _ version: ForwardingVersion) {
         self.channel = channel
         self.version = version
     }
 
-    var isFull: Bool { channel.isOutputFull }
-    var isClientGone: Bool { !channel.acceptsWrites }
+    /// Drops all further replies, because the connection now serves another session.
+    func detach() { isDetached = true }
+
+    var isFull: Bool { !isDetached && channel.isOutputFull }
+    var isClientGone: Bool { isDetached || !channel.acceptsWrites }
     var writtenBytes: UInt64 { channel.totalBytesWritten }
 
-    func send(_ part: ForwardedReply) { channel.write { part.encode(version, sequence: &packetSequenceNumber, into: &$0) } }
+    func send(_ part: ForwardedReply) {
+        if !isDetached { channel.write { part.encode(version, sequence: &packetSequenceNumber, into: &$0) } }
+    }
 
     func columns(_ columns: [ColumnDefinition]) { for index in columns.indices { send(.column(columns[index], isLast: index == columns.count - 1)) } }
     func row(_ row: borrowing ResultRow) { send(.row(row.payload)) }

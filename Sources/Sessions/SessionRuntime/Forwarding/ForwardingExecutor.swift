@@ -12,10 +12,8 @@ import TLS
 
 /// Runs a slave session's statements on the master: performs the actions of its `ForwardingMachine`, and relays the replies.
 final class ForwardingExecutor: StatementExecutor, ForwardedConnectionOwner {
-    private static let connectTimeoutMs = 3000
-
     private let scope: SessionScope
-    private var dialer: Dialer?
+    private var connectionRequest: MasterConnections.Request?
     private var connection: ForwardedConnection?
     private var dialedMasterAddress: NodeAddress?
     private var onOutcome: ((ExecutionOutcome) -> Void)?
@@ -60,12 +58,12 @@ final class ForwardingExecutor: StatementExecutor, ForwardedConnectionOwner {
         perform(leaveReplacedMaster() + scope.state.forwarding.sendStatelessRequest(step, hasAccount: hasLogin))
     }
 
-    func logIn(done: @escaping (ExecutionOutcome) -> Void) {
+    func logIn(_ options: LoginOptions, database: [UInt8]?, done: @escaping (ExecutionOutcome) -> Void) {
         self.onOutcome = done
-        perform(scope.state.forwarding.logIn())
+        perform(scope.state.forwarding.logIn(options, database: database))
     }
 
-    private var isLoginLost: Bool { connection == nil && scope.gatewayLogin?.isRepeatable == false }
+    var isLoginLost: Bool { connection == nil && scope.gatewayLogin?.isRepeatable == false }
     private var hasLogin: Bool { scope.gatewayLogin != nil || scope.identity.account != nil }
 
     func interrupt() -> Bool {
@@ -77,6 +75,7 @@ final class ForwardingExecutor: StatementExecutor, ForwardedConnectionOwner {
     var fileReceiver: (any FileReceiver)? { connection }
 
     func close() {
+        if onOutcome == nil, let unused = connection.take() { environment.masterConnections.release(unused) }
         disconnect()
         onOutcome = nil
     }
@@ -93,7 +92,7 @@ final class ForwardingExecutor: StatementExecutor, ForwardedConnectionOwner {
         }
     }
 
-    func abandonConnectionIfAny(reason: String) { if connection != nil || dialer != nil { reportConnectionLoss(reason) } }
+    func abandonConnectionIfAny(reason: String) { if connection != nil || connectionRequest != nil { reportConnectionLoss(reason) } }
 
     // MARK: Actions
 
@@ -102,6 +101,7 @@ final class ForwardingExecutor: StatementExecutor, ForwardedConnectionOwner {
         for action in actions {
             switch action {
             case .connect: connect()
+            case .closeIdleConnections: environment.masterConnections.closeIdle()
             case .send(let step): if let connection { send(step, on: connection) }
             case .sendOptions(let options): connection?.send(.runOptions(options))
             case .sendInterrupt: connection?.send(.interruption)
@@ -118,27 +118,22 @@ final class ForwardingExecutor: StatementExecutor, ForwardedConnectionOwner {
     private func connect() {
         guard let master = environment.node.masterAddress else { return reportConnectionLoss(environment.node.noMasterReason) }
         dialedMasterAddress = master
-        // The link to the master keeps its address current.
-        dialer = Dialer(environment.loop, for: self, host: master.host, port: master.port, .lastKnown, timeoutMs: Self.connectTimeoutMs) {
-            this, result in
-            this.dialer = nil
-            do {
-                let environment = this.environment
-                this.connection = try ForwardedConnection(
-                    environment.loop, try result.get(), environment.sharedState.encryption, to: "\(master)", this)
-                environment.sharedState.recordDial(failure: nil)
-                this.perform(this.scope.state.forwarding.connected())
-            } catch {
-                if master == this.environment.node.masterAddress {
-                    this.environment.sharedState.recordDial(failure: "\(master) can't be reached (\(error))")
-                }
-                this.reportConnectionLoss("\(master): \(error)")
+        let request: MasterConnections.Request = MasterConnections.Request(to: master) { [self] outcome in
+            connectionRequest = nil
+            switch outcome {
+            case .failed(let reason): reportConnectionLoss(reason)
+            case .open(let open):
+                connection = open
+                open.owner = self
+                perform(scope.state.forwarding.connected(knownLevel: open.level))
             }
         }
+        connectionRequest = request
+        environment.masterConnections.submit(request, isUrgent: scope.isReplaying)
     }
 
     private func disconnect() {
-        dialer.take()?.cancel()
+        if let request = connectionRequest.take() { environment.masterConnections.cancel(request) }
         connection.take()?.close()
         largeRow = ForwardedRow()
         pendingColumns = []
@@ -148,7 +143,7 @@ final class ForwardingExecutor: StatementExecutor, ForwardedConnectionOwner {
         func run(_ sql: [UInt8]) { connection.send(.statement(sql, .text)) }
         switch step {
         case .statement(let statement): connection.send(.statement(statement.sql, statement.form))
-        case .greeting: connection.greet(as: environment.node, .frames)
+        case .greeting: if connection.level == nil { connection.greet(as: environment.node, .frames) } else { connection.send(.beginSession) }
         case .login:
             if let login = scope.gatewayLogin { return connection.send(.relayedLogin(login.request)) }
             let secret = environment.sharedState.encryption.secret(to: environment.node.masterAddress?.description ?? "")
@@ -185,8 +180,12 @@ final class ForwardingExecutor: StatementExecutor, ForwardedConnectionOwner {
         if let problem = ForwardingGreeting.rejectionReason(in: line, from: dialedMasterAddress?.description ?? "-", environment.node.configuration) {
             return reportConnectionLoss(problem)
         }
-        let actions = scope.state.forwarding.greetingAccepted(
-            level: ForwardingGreeting.level(line, connection.version), term: ForwardingGreeting.term(line))
+        connection.level = ForwardingGreeting.level(line, connection.version)
+        sessionBegan(in: ForwardingGreeting.term(line))
+    }
+
+    private func sessionBegan(in term: MasterTerm?) {
+        let actions = scope.state.forwarding.greetingAccepted(level: connection?.level ?? .statements, term: term)
         if let actions { perform(actions) } else { protocolViolated() }
     }
 
@@ -196,6 +195,7 @@ final class ForwardingExecutor: StatementExecutor, ForwardedConnectionOwner {
         case .sessionState(let report):
             guard let actions = scope.state.forwarding.sessionStateReported(report) else { return protocolViolated() }
             return perform(actions)
+        case .sessionBegan(let term): return sessionBegan(in: term)
         case .carriedVariables(let report): return scope.state.forwarding.variablesCarried(report)
         case .authChallenge(let challenge):
             guard let login = scope.gatewayLogin else { return protocolViolated() }
@@ -253,7 +253,7 @@ final class ForwardingExecutor: StatementExecutor, ForwardedConnectionOwner {
             replies.ended(end)
         case .failed(let error): replies.failed(error)
         case .done(let fields): replies.commandSucceeded(fields)
-        case .sessionState, .announcedResult, .carriedVariables, .authChallenge: break
+        case .sessionState, .announcedResult, .carriedVariables, .authChallenge, .sessionBegan: break
         }
         return true
     }

@@ -1,8 +1,10 @@
 import Authentication
 package import ClusterModel
 import EventLoop
+import MySQLProtocol
 import NodeConfig
 import NodeCore
+import PeerProtocol
 import SessionMachine
 
 /// On a gateway: has the master check a client's login. The login waits through an election, as a statement does.
@@ -17,6 +19,7 @@ struct MasterLogin {
     let scope: SessionScope
     let executor: ForwardingExecutor
     let login: GatewayLogin
+    let database: [UInt8]?
 
     private var environment: SessionEnvironment { scope.environment }
 
@@ -34,7 +37,7 @@ struct MasterLogin {
     }
 
     private func attempt(untilMs deadlineMs: Int, _ done: @escaping Completion) {
-        executor.logIn { outcome in
+        executor.logIn(login.request.options, database: database) { outcome in
             switch outcome {
             case .succeeded(_, let fields): done(accept(fields))
             case .rejected(let error): done(.failure(error))
@@ -55,6 +58,7 @@ struct MasterLogin {
         for case .text(let name, let value) in fields { reply[name] = value }
         guard reply["user"] != nil || scope.identity.remoteAddress == nil else { return .failure(Self.localOnlyError) }
         login.accepted(reply)
+        if let database { scope.localState.databaseChanged(to: database) }
         scope.identity.loginAtMasterSucceeded(user: reply["user"])
         return .success(reply["proof"])
     }

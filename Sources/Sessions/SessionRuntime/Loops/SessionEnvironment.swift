@@ -74,6 +74,7 @@ package final class SessionEnvironment {
     /// The loop time at which the current switchover began, if there is one.
     private(set) var switchoverBeganAtMs: Int?
     let meter: LoopMeter
+    private(set) lazy var masterConnections: MasterConnections = MasterConnections(self)
     var fastReadTracker = FastReadTracker()
     var insertShapes: InsertShapes = InsertShapes()
     var classificationCache = ClassificationCache()
@@ -212,6 +213,7 @@ package final class SessionEnvironment {
     }
 
     func shutDown() {
+        masterConnections.closeIdle()
         sharedReadLanes.retire()
         pool.close()
         administratorConnection.setTarget(nil)

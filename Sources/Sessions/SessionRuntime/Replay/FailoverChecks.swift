@@ -62,7 +62,7 @@ struct FailoverChecks {
             || SessionFunctions.identifiers(in: statement.sql, mode: mode)?.contains("mysql") != false
         if kind.mayChangeData, namesSystemTable { return done(refusal) }
         let wasRolledBack = lease.connection.inTransaction || !lease.connection.autocommit || local.options.outcomeID != nil
-        guard wasRolledBack || kind.isPlainRead else { return done(kind.mayChangeData ? refusal : nil) }
+        guard wasRolledBack || kind.isRepeatableRead else { return done(kind.mayChangeData ? refusal : nil) }
         mayReach(wasRolledBack ? .nonTransactionalTable : .storedFunction, statement) { isReached, _ in done(isReached ? refusal : nil) }
     }
 

@@ -33,7 +33,7 @@ final class TransactionReplayer {
         guard scope.state.isDriverClient else { return }
         if let statement { inPlace(&scope.state) { machine.classified(statement, $0, mode: mode, environment.conditions) } }
         if lastReplayed != nil, let statement { lastReplayed?.setClassification(as: statement.classification, in: mode) }
-        guard inPlace(&machine, { $0.isRecording }) else { return }
+        guard inPlace(&machine, { $0.needsSummary }) else { return }
         if !scope.replies.isSummarizing { scope.replies.beginSummary() }
         guard let statement, statement.classification.sessionFacts.contains(.advisoryLock), statement.form.isText,
             case .acquire(_, .time)? = PlainLockCall(statement.sql, statement.classification, mode: mode)

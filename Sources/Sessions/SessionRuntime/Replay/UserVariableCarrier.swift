@@ -46,10 +46,10 @@ final class UserVariableCarrier {
 
     private func finish(_ attempt: UInt) { if attemptedAt == attempt { isReading = false } }
 
-    /// The server does not say which state a routine has left, so none may be able to leave anything but variables.
+    /// The server does not say which state a routine has left, so none that the session has reached may be able to leave anything but variables.
     private func checkRoutines(_ done: @escaping (Bool) -> Void) {
         guard scope.localState.mayHaveRoutineState else { return done(true) }
-        scope.environment.objects(reaching: .connectionState) { done($0?.isEmpty == true) }
+        scope.environment.objects(reaching: .connectionState) { [scope] in done($0?.mayBeNamed(by: scope.localState.routineSources) == false) }
     }
 
     private func read(from connection: MariaDBConnection, while isCurrent: @escaping () -> Bool, _ done: @escaping (String?) -> Void) {

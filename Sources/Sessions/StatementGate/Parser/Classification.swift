@@ -186,6 +186,15 @@ package struct Classification: Sendable, Equatable {
     /// Whether the text is a single read that neither changes nor depends on session state.
     package var isPlainRead: Bool { classes == StatementClasses(.read) && sessionFacts.isEmpty && statementCount == 1 && transactionVerb == nil }
 
+    /// Whether the text only reads, so that a second run leaves nothing that the first would not. A view can still hide a write in it.
+    package var isRepeatableRead: Bool {
+        let facts: SessionFacts = [
+            .readsUserVariable, .readsDiagnostics, .readsLastInsertID, .readsLastSequenceValue, .readsNamedLocks,
+            .setsForStatement, .countsFoundRows, .callsSleepOrBenchmark, .listsVariables, .listsProcesses,
+        ]
+        return classes == StatementClasses(.read) && sessionFacts.isSubset(of: facts) && transactionVerb == nil && !hasCompoundStatement
+    }
+
     /// The highest-ranked class in the text.
     package var statementClass: StatementClass { classes.highest }
 

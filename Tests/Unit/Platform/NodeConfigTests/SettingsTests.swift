@@ -168,7 +168,7 @@ import Testing
             "replication.sendBufferBytes",
             "replication.compression", "replication.snapshotAfterTransactions", "replication.applyLagMs", "replication.readerGraceMs",
             "replication.binlogBytesMax", "replication.binlogKeepMs", "failover.mode", "failover.clientWaitMs", "failover.mayLoseWrites",
-            "failover.replay",
+            "failover.replay", "failover.whenUnavailable",
             "failover.databaseTimeoutMs", "mysql.multiStatements", "tls.clients", "tls.certificate", "tls.key", "tls.authorities", "tls.revocations",
             "tls.operators", "tls.version", "tls.ciphers", "tls.groups", "log.auditBytesMax", "cluster.secret", "cluster.secretFile",
             "cluster.formerSecretFile", "log.slowMs", "http.tags", "gateway.key", "gateway.keyFile", "http.plainProbes", "database.memoryBytes",

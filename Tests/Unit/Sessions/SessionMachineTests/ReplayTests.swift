@@ -79,9 +79,17 @@ import Testing
         #expect(recorder.lose("COMMIT", .commitRolledBack) == ["rewind", "BEGIN"])
     }
 
+    @Test func `a BEGIN that commits a transaction begins another record`() {
+        var recorder = Recorder(Self.transaction + ["BEGIN", "DO 1"])
+        #expect(recorder.lose("COMMIT", .commitRolledBack) == ["rewind", "START TRANSACTION"])
+    }
+
     @Test func `a statement that a replay could not repeat ends the record`() {
         #expect(Recorder(Self.transaction).machine.isRecording)
-        for sql in ["CALL p()", "BEGIN", "SET @a = 1", "SET time_zone = '+01:00'", "USE e", "DO '\(String(repeating: "x", count: 1 << 20))'"] {
+        for sql in [
+            "CALL p()", "START TRANSACTION READ ONLY", "SET @a = 1", "SET time_zone = '+01:00'", "USE e",
+            "DO '\(String(repeating: "x", count: 1 << 20))'",
+        ] {
             #expect(!Recorder(Self.transaction + [sql, "DO 1"]).machine.isRecording, "\(sql.prefix(30))")
         }
     }

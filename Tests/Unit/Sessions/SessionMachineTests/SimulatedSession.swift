@@ -170,7 +170,7 @@ struct SimulatedSession {
             switch pending.removeFirst() {
             case .finish(let outcome): return outcome
             case .disconnect: remote = nil
-            case .sendInterrupt, .sendOptions: break
+            case .sendInterrupt, .sendOptions, .closeIdleConnections: break
             case .connect where fault == .unreachable || !node.knowsMaster: pending += machine.state.forwarding.connectionLost(reason: "test")
             case .connect:
                 remote = Connection()

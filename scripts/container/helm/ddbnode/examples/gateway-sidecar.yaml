@@ -29,6 +29,7 @@ spec:
             capabilities: {drop: [ALL]}
           env:
             - {name: DDBNODE_ROLE, value: gateway}
+            - {name: DDBNODE_FAILOVER_WHEN_UNAVAILABLE, value: disconnect}
             - name: DDBNODE_PEERS
               value: db-ddbnode-0.db-ddbnode-nodes:7001,db-ddbnode-1.db-ddbnode-nodes:7001,db-ddbnode-2.db-ddbnode-nodes:7001
             - name: DDBNODE_GATEWAY_KEY

@@ -1,0 +1,7 @@
+package import ClusterModel
+
+/// The sender of a forwarded session.
+package enum ForwardingOrigin: Equatable {
+    case slave(NodeID)
+    case gateway(instance: String)
+}
