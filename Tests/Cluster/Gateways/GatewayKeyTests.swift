@@ -17,7 +17,9 @@ extension ClusterTier {
 
             func startNode() throws { try machines.start("node", [], ["--config", "node.json"]) }
             func startGateway(_ environment: [String] = []) throws {
-                try machines.start("gateway", ["DDBNODE_FAILOVER_CLIENT_WAIT_MS=3000"] + environment, ["--config", "gateway.json"])
+                // The tests read the reasons in the errors.
+                let variables = ["DDBNODE_FAILOVER_CLIENT_WAIT_MS=3000", "DDBNODE_FAILOVER_WHEN_UNAVAILABLE=error"]
+                try machines.start("gateway", variables + environment, ["--config", "gateway.json"])
                 try waitUntil("the gateway listens") { (try? Client(port: port)) != nil }
             }
 
@@ -44,6 +46,7 @@ extension ClusterTier {
                 try machines.succeed(
                     "ddbnode join \(setup.token) --gateway --config gateway.json --data gateway --no-start --mysql-listen 127.0.0.1:\(setup.port) "
                         + "--mysql-socket off --http-listen off")
+                for file in ["node.json", "gateway.json"] { try machines.succeed(#"grep '"whenUnavailable": "disconnect"' "# + file) }
                 try setup.startGateway()
                 _ = try waitFor("it serves") { try? setup.connect() }
                 try body(setup)
