@@ -196,6 +196,7 @@ SCENARIOS: dict[str, Callable[[Operator], str]] = {
     "ddbnode config": Operator.configure,
     "ddbnode rotate": subcommand("rotate certificates", "--yes"),
     "ddbnode vote": Operator.vote,
+    ".vote": lambda o: o.both(f".vote {o.other.number} on"),
     "ddbnode verify": subcommand("verify"),
     "ddbnode token": lambda o: f"exit {o.program('token', 'create', o.master.data).returncode}, {o.command('token list')}",
     "ddbnode gateway": lambda o: o.command("gateway revoke", f"{next(o.serial):020}", "--force"),

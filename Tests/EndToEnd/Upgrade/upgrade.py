@@ -294,7 +294,11 @@ def replace_views(commit: str, new: str) -> None:
                 wait(f"node {node.number} has replacement {number}", has_view)
             writer.wait_for_writes()
 
-        snapshots = [node.log.read_text().count("receiving a snapshot") for node in (second, third)]
+        def count_snapshots() -> list[int]:
+            """A slave that makes a base backup receives a snapshot too, but does not log this line."""
+            return [node.log.read_text().count('msg="taking a snapshot"') for node in (second, third)]
+
+        snapshots = count_snapshots()
         # A rolling restart gives a node the new program in its former sandbox.
         replace(third, new)
         second.may_chown = True
@@ -305,7 +309,7 @@ def replace_views(commit: str, new: str) -> None:
         replace_view(2, "")
         replace(first, new)
         replace_view(3, "")
-        require(snapshots == [node.log.read_text().count("receiving a snapshot") for node in (second, third)], "a new node has rebuilt itself")
+        require(snapshots == count_snapshots(), "a new node has rebuilt itself")
         require("restart" in third.status()["health"], f"node 3 does not report its sandbox: {third.status()['health']}")
         writer.finish()
         writer.require_nothing_lost()

@@ -626,8 +626,8 @@ package struct SessionState {
         return true
     }
 
-    /// Whether the session refuses statements until a ROLLBACK that its client will probably never send.
-    package var isStuck: Bool { stateLoss?.isIgnoredByClient == true }
+    /// Whether the session refuses statements until a ROLLBACK that its client will probably never send. Error 1213 asks for one.
+    package var isStuck: Bool { stateLoss.map { $0.isIgnoredByClient && !$0.isCleanRollback } ?? false }
 
     // MARK: Loss
 
