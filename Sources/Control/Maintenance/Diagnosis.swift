@@ -77,12 +77,18 @@ package struct Diagnosis: Sendable {
             let reasons: [Int: String] = inspections.compactMapValues { $0[.unreachable, "\(node.id)"] }
             guard !reasons.isEmpty || node.state == nil else { continue }
             let sources: [Int] = reasons.isEmpty ? [cluster.reportedBy] : reasons.keys.sorted()
-            let listed: String = sources.map { "node \($0) (\(reasons[$0] ?? "it gets no answer"))" }.joined(
-                separator: ", ")
-            add(
-                "connection", [node.id] + sources,
-                "Node \(node.id) runs, but \(node.address) cannot be reached from \(listed). It could not serve those nodes as master.",
-                "Open that port to all other nodes, or correct listen and advertise in its configuration.")
+            // A node that moves can have another address in an inspection than in the overview.
+            let sourcesByAddress: [String: [Int]] = Dictionary(grouping: sources) {
+                inspections[$0]?[.unreachableAddress, "\(node.id)"] ?? node.address
+            }
+            for (address, sources) in sourcesByAddress.sorted(by: { $0.key < $1.key }) {
+                let listed: String = sources.map { "node \($0) (\(reasons[$0] ?? "it gets no answer"))" }.joined(
+                    separator: ", ")
+                add(
+                    "connection", [node.id] + sources,
+                    "Node \(node.id) runs, but \(address) cannot be reached from \(listed). It could not serve those nodes as master.",
+                    "Open that port to all other nodes, or correct listen and advertise in its configuration.")
+            }
         }
     }
 

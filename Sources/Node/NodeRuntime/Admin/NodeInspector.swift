@@ -49,8 +49,10 @@ import SystemIO
         var pendingCount: Int = others.count
         guard pendingCount > 0 else { return addMachineFacts(to: facts, done) }
         for member in others {
-            connect(to: address(member)) { reason in
+            let target: NodeAddress = address(member)
+            connect(to: target) { reason in
                 facts[.unreachable, "\(member.id)"] = reason
+                if reason != nil { facts[.unreachableAddress, "\(member.id)"] = target.description }
                 pendingCount -= 1
                 if pendingCount == 0 { addMachineFacts(to: facts, done) }
             }

@@ -35,6 +35,17 @@ struct DiagnosisTests {
         #expect(checks(offsetMs: 9000) { _ in } == ["clocks [1, 2]"])
     }
 
+    @Test func `a closed port is reported with the address that each node has tried`() throws {
+        var (moved, released) = (Inspection(), Inspection())
+        (moved[.unreachable, "3"], moved[.unreachableAddress, "3"], released[.unreachable, "3"]) = ("refused", "moved:7001", "timed out")
+        let diagnosis = Diagnosis(.healthy, inspections: [1: moved, 2: released, 3: Inspection()], clockOffsetsMs: [:], sharedKeys: [])
+        let messages = diagnosis.findings.map(\.message)
+        let listed = try #require(ClusterOverview.healthy.member(3)).address
+        #expect(messages.count == 2)
+        #expect(messages.contains { $0.hasPrefix("Node 3 runs, but moved:7001 cannot be reached from node 1 (refused).") })
+        #expect(messages.contains { $0.hasPrefix("Node 3 runs, but \(listed) cannot be reached from node 2 (timed out).") })
+    }
+
     @Test func `differences between nodes are found`() {
         #expect(checks { $0[.variable, "sql_mode"] = "ANSI_QUOTES" } == ["differing-variable [1, 2, 3]"])
         #expect(checks { $0[.setting, "tls.nodes"] = "prefer" } == ["differing-setting [1, 2, 3]"])
