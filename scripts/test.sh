@@ -88,6 +88,8 @@ test_targets() { find "Tests/$1" -path "Tests/$1/Tools" -prune -o -type d -name 
 # Prints the test targets whose name or source matches the pattern. If there are none, the pattern may still match the ID of any test.
 matching_targets() {
     local directory
+    # A pattern such as Suite/test matches no line of source.
+    [[ $pattern != */* ]] || return 0
     for directory in $(find Tests/Unit Tests/Component -type d -name '*Tests') Tests/Cluster; do
         local name=${directory##*/}
         name=${name%Tests}Tests
