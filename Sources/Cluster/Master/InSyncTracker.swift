@@ -14,6 +14,8 @@ import PeerTransport
     /// Nil if there is no witness, or until commits are certain to wait for all data nodes.
     private var inSyncSet: InSyncSet?
     private var isAwaitingWitness = false
+    /// Whether the witness has not confirmed its record since it connected. Its machine may have returned to a snapshot with an earlier one.
+    private var mayWitnessLackRecord: Bool = false
     private var isReadingPosition = false
     /// The loop time at which each data node with a matching log was last heard from.
     private var lastHeardMs: [NodeID: Int] = [:]
@@ -114,12 +116,20 @@ import PeerTransport
         }
     }
 
+    func witnessConnected() {
+        mayWitnessLackRecord = true
+        sendRecordToWitness()
+    }
+
     private func sendRecordToWitness() {
-        guard !isAwaitingWitness, let pending = inSyncSet?.pendingRecord, let witness = configuration.witness else { return }
+        let record: InSyncRecord? = inSyncSet?.pendingRecord ?? (mayWitnessLackRecord ? inSyncSet?.recorded : nil)
+        guard !isAwaitingWitness, let record, let witness = configuration.witness else { return }
         isAwaitingWitness = true
-        delegate.elections.sendRequest(witness, .storeInSyncRecord(pending)) { [weak self] replies in
+        mayWitnessLackRecord = false
+        delegate.elections.sendRequest(witness, .storeInSyncRecord(record)) { [weak self] replies in
             guard let self else { return }
             self.isAwaitingWitness = false
+            if replies?.inSyncRecord != record { self.mayWitnessLackRecord = true }
             if let replies, self.isLeading { self.handleWitnessReplies(replies) }
         }
     }

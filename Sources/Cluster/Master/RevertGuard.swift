@@ -13,6 +13,8 @@ import SystemIO
     private let context: NodeContext
     /// The limits of the slaves whose links have ended. They find a machine that was reverted together with its memory.
     private var unstored: [NodeID: GTID] = [:]
+    /// The overall limit when this master resumed. It stays true for the nodes that the member list lacks.
+    private var strangerLimit: GTID?
 
     init(_ context: NodeContext) { self.context = context }
 
@@ -24,11 +26,23 @@ import SystemIO
     func resume(after end: Position, as writer: WriterID, peerLogEnds: [NodeID: LogEnd]) throws(SystemError) {
         guard context.database.isPrivate else { return }
         var new: SentLimits = limits
+        let last: GTID = GTID(domain: 0, server: writer.serverID, sequence: end.sequence)
+        new.limitAll(to: last)
+        strangerLimit = new.overall
         for member in context.membership.configuration.members where member.id != context.id && member.kind != .witness {
-            new.limit(member.id, to: GTID(domain: 0, server: writer.serverID, sequence: end.sequence))
+            new.limit(member.id, to: new.overall ?? last)
             guard let theirs = peerLogEnds[member.id], theirs.epoch == writer.epoch, theirs.sequence > end.sequence else { continue }
             _ = new.admit(member.id, ends: [GTID(domain: 0, server: writer.serverID, sequence: theirs.sequence)])
         }
+        try store(new)
+    }
+
+    /// Call this before the node enters the member list. It may have joined after the snapshot to which this master has returned.
+    func willAdmit(_ hello: Frame.Hello) throws(SystemError) {
+        guard let strangerLimit, !hello.isWitness, let id = NodeID(rawValue: hello.id), id <= .max, context.membership.configuration.member(id) == nil
+        else { return }
+        var new: SentLimits = limits
+        new.limit(id, to: strangerLimit)
         try store(new)
     }
 
@@ -55,7 +69,7 @@ import SystemIO
 
     private static func advice(_ id: NodeID) -> String {
         "the master has lost transactions that it sent to node \(id), as after the return of its machine to a snapshot. To keep them, stop the master "
-            + "and run ddbnode promote --force on node \(id). To give them up, run ddbnode rebuild \(id)"
+            + "and run ddbnode promote --force --site-lost on node \(id). To give them up, run ddbnode rebuild \(id)"
     }
 
     private func store(_ new: SentLimits) throws(SystemError) {

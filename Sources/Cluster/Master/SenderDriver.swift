@@ -106,6 +106,9 @@ import SystemIO
         if let refusal = master.slaves.lazy.compactMap({ $0.defendPlace(against: hello, at: self.peerHost) }).first {
             return perform(machine.refuse(refusal))
         }
+        do throws(SystemError) { try master.revertGuard.willAdmit(hello) } catch {
+            return close("the master can't write to its data directory: \(error)")
+        }
         do throws(MembershipDriver.Problem) {
             let member = try master.admit(hello)
             self.member = member
@@ -159,6 +162,7 @@ import SystemIO
         isServingWitness = true
         sendUpdate(members: master.context.membership.text)
         sendHeartbeat(master.currentHeartbeat)
+        master.inSyncTracker.witnessConnected()
     }
 
     package var isWitness: Bool { member?.kind == .witness }

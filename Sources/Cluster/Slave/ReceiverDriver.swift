@@ -103,8 +103,7 @@ import Telemetry
     /// Aligns the journal with the master's log. `common` is the last position both share; nothing after it was acknowledged to a client.
     private func alignJournal(after stated: Position) {
         let epoch = link.epoch
-        let others: [NodeID] = context.membership.configuration.members.filter { $0.id != context.id && $0.kind != .witness }.map(\.id)
-        let common: Position = context.directory.state.sentLimits.commonPosition(stated, others: others)
+        let common: Position = context.directory.state.sentLimits.commonPosition(stated)
         guard let leader = link.leader else { return }
         let current = link.channel
         // After a split, the database may still be applying entries that only the other side committed.

@@ -195,12 +195,11 @@ import Telemetry
 
     /// Each problem is written in whole sentences.
     private var roleIndependentProblems: [String] {
-        // A dropped witness finds no master either, but must not advise a second forced promotion.
-        let masterSearch: String? = node.splitResponder.droppedWitnessProblem ?? leaderSearch.healthProblem
+        // A node that hears a forced master and does not follow it finds no master, but must not advise a second forced promotion.
+        let masterSearch: String? = node.splitResponder.droppedWitnessProblem ?? node.splitResponder.healthProblem ?? leaderSearch.healthProblem
         let cluster: [String?] = [
             membership.duplicateClusterProblem, node.copyGuard.healthProblem, node.configuration.secretProblem, clients.sharedState.shortageMessage,
-            node.splitClaimant.healthProblem,
-            node.splitResponder.healthProblem, masterSearch,
+            node.splitClaimant.healthProblem, masterSearch,
         ]
         let services: [String?] = [
             node.verifier.differencesMessage, context.certificateProblem, AuditLog.shared.writeFailure, AuditLog.slowQueryLog.writeFailure,

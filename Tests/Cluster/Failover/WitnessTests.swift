@@ -115,6 +115,21 @@ extension ClusterTier {
             }
         }
 
+        @Test func `a reverted witness learns again which nodes are in sync`() throws {
+            // The master keeps its role during the restart, because a new one would send a record anyway.
+            try run(["failover": #"{"mode": "automatic", "electionTimeoutMs": 3000}"#]) { cluster, witness in
+                try #require(Processes.shell("cp \(witness.data)/node.state \(witness.home)/snapshot").code == 0)
+                cluster.slave(1).kill()
+                try cluster.master.connect().ok("INSERT INTO d.t VALUES (1)")
+                witness.kill()
+                try #require(Processes.shell("cp \(witness.home)/snapshot \(witness.data)/node.state").code == 0)
+                try witness.launch()
+                try waitUntil("it no longer trusts the slave") { (try? witness.status("in_sync")) == "1" }
+                try cluster.slave(1).launch()
+                try requireWhole(cluster, witness, rows: ["1"])
+            }
+        }
+
         @Test func `a witness that returns after a forced promotion says how to replace it`() throws {
             try run { cluster, witness in
                 let (old, new) = (cluster.master, cluster.slave(1))

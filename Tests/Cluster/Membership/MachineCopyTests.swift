@@ -82,6 +82,30 @@ extension ClusterTier {
             }
         }
 
+        @Test(arguments: [false, true]) func `a slave that has joined after the snapshot is not mixed with the reverted master`(meets: Bool) throws {
+            try runWithSnapshot(slaves: 0) { cluster in
+                let (master, slave) = (cluster.master, try cluster.add("late"))
+                try slave.launch()
+                try waitUntil("the slave has joined") { rows(slave)?.count == 5 }
+                try insert(6...6, on: master)
+                try waitUntil("the slave follows") { rows(slave)?.count == 6 }
+                try slave.stop()
+                try restart(master, after: Self.revert)
+                try insert(100...120, on: master)
+                if meets { try restart(master) } else { try master.stop() }
+                try slave.launch()
+                if meets {
+                    try waitUntil("both report it") { cluster.nodes.allSatisfy { $0.health?.contains("promote --force --site-lost") == true } }
+                    try master.stop()
+                }
+                try waitUntil("it is promoted") { (try? slave.connect().ok(".promote site-lost")) != nil }
+                try master.launch()
+                try waitUntil("both have the slave's rows", within: 90) {
+                    cluster.nodes.allSatisfy { rows($0) == (1...6).map { "\($0)" } } && (try? master.status("role")) == "slave"
+                }
+            }
+        }
+
         @Test func `a slave that is loaded by hand is no sign of a revert`() throws {
             try runWithSnapshot(slaves: 2) { cluster in
                 let (broken, healthy) = (cluster.slave(1), cluster.slave(2))

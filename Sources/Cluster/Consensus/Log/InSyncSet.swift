@@ -40,7 +40,7 @@ package struct InSyncSet: Equatable, Sendable {
     private let configuration: Configuration
     private var lastRecordNumber: UInt64 = 0
     /// This leader's latest record on the witness, or nil if the witness has stored none yet.
-    private var recorded: InSyncRecord?
+    package private(set) var recorded: InSyncRecord?
     /// The record that is in flight to the witness.
     package private(set) var pendingRecord: InSyncRecord?
     /// The witness was removed from the cluster, so the set no longer changes.

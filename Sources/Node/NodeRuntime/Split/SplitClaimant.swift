@@ -53,11 +53,13 @@ import SystemIO
 
     private func ask(_ id: NodeID, done: @escaping @LoopActor () -> Void) {
         elections.sendRequestToAnySide(id, .peerStatus) { [self] replies in
-            guard let replies, let status = replies.peerStatus, let claim = party.claim, let split = context.splitSide.split else {
+            guard let replies, replies.peerStatus != nil || isUnknown(in: replies.memberList), let claim = party.claim,
+                let split = context.splitSide.split
+            else {
                 standoffs[id] = nil
                 return done()
             }
-            guard replies.side != nil else {
+            if let status = replies.peerStatus, replies.side == nil {
                 carryOut(earlierReleaseVerdict(status, claim, split), of: id, claim, epoch: status.epoch, history: nil, replies.memberList)
                 return done()
             }
@@ -68,6 +70,12 @@ import SystemIO
                 done()
             }
         }
+    }
+
+    /// A member whose list is older than this node's admission gives no status, but answers a claim. A removed node makes none.
+    private func isUnknown(in listText: String?) -> Bool {
+        guard let list = listText.flatMap(Membership.parse) else { return false }
+        return list.configuration.member(context.id) == nil && !list.removedMembers.contains { $0.id == context.id }
     }
 
     private func earlierReleaseVerdict(_ status: PeerStatus, _ claim: SplitClaim, _ split: Split) -> SplitVerdict {

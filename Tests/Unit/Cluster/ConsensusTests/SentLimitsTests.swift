@@ -18,10 +18,13 @@ import Testing
     @Test func `a former master shares only what it has sent with its leader`() {
         var limits = SentLimits()
         limits.limit(node(2), to: gtid(7))
-        #expect(limits.commonPosition(Position(gtid(9)), others: [node(2)]) == Position(gtid(7)))
-        #expect(limits.commonPosition(Position(gtid(6)), others: [node(2)]) == Position(gtid(6)))
-        #expect(limits.commonPosition(Position(gtid(9, server: 258)), others: [node(2)]) == Position(gtid(9, server: 258)))
+        for last in [7, 20] as [UInt64] { limits.limitAll(to: gtid(last)) }
+        #expect(SentLimits(text: limits.text[...]) == limits)
+        #expect(limits.commonPosition(Position(gtid(9))) == Position(gtid(7)))
+        #expect(limits.commonPosition(Position(gtid(6))) == Position(gtid(6)))
+        #expect(limits.commonPosition(Position(gtid(9, server: 258))) == Position(gtid(9, server: 258)))
         // Node 3 may have passed the transactions on.
-        #expect(limits.commonPosition(Position(gtid(9)), others: [node(2), node(3)]) == Position(gtid(9)))
+        _ = limits.admit(node(3), ends: [gtid(7)])
+        #expect(limits.commonPosition(Position(gtid(9))) == Position(gtid(9)))
     }
 }
