@@ -19,6 +19,8 @@ struct InsertIDCheck {
         let index: Int
         let bytes: Int
         let increment: UInt64
+        /// Whether the generated values of several rows are known to follow one another.
+        let isConsecutive: Bool
     }
 
     private static let searchQueue: DispatchQueue = DispatchQueue(label: "ddbnode.insert-ids")
@@ -60,7 +62,8 @@ struct InsertIDCheck {
             guard rowCount > 0, !isOwnTerm else { return done(nil) }
             let refusal: ReplyError = ReplyError(.notRepeatable, "another row may have had the AUTO_INCREMENT value of the replayed statement")
             guard let start = searchStart else { return done(refusal) }
-            let last: UInt64 = values.insertID + min((rowCount - 1) * column.increment, .max - values.insertID)
+            let span: UInt64 = rowCount == 1 || column.isConsecutive ? (rowCount - 1) * column.increment : .max
+            let last: UInt64 = values.insertID + min(span, .max - values.insertID)
             let search: InsertedKeySearch = InsertedKeySearch(
                 column.table, column: column.index, columnBytes: column.bytes, keys: values.insertID...last)
             environment.loop.run(on: Self.searchQueue) {
@@ -84,23 +87,25 @@ struct InsertIDCheck {
         // A view has no index.
         let sql: String = """
             SET STATEMENT max_statement_time=2 FOR SELECT TABLE_SCHEMA AS db, TABLE_NAME AS name, ORDINAL_POSITION AS ordinal, DATA_TYPE AS type, \
-            @@GLOBAL.auto_increment_increment AS increment FROM information_schema.COLUMNS WHERE \(isOwnTable) AND EXTRA LIKE '%auto_increment%' \
+            COLUMN_NAME AS field, @@GLOBAL.auto_increment_increment AS increment FROM information_schema.COLUMNS \
+            WHERE \(isOwnTable) AND EXTRA LIKE '%auto_increment%' \
             AND COLUMN_NAME IN (SELECT MIN(COLUMN_NAME) FROM information_schema.STATISTICS WHERE \(isOwnTable) AND NON_UNIQUE = 0 \
             GROUP BY INDEX_NAME HAVING COUNT(*) = 1) \
             AND NOT EXISTS (SELECT 1 FROM information_schema.TRIGGERS \
             WHERE EVENT_OBJECT_SCHEMA = \(schema) AND EVENT_OBJECT_TABLE = \(table) AND EVENT_MANIPULATION = 'INSERT') \
             AND NOT EXISTS (SELECT 1 FROM mysql.proc WHERE type <> 'PROCEDURE' AND name IN (\(functions.joined(separator: ", "))))
             """
-        environment.administratorConnection.query(sql) { if lease.isActive { done((try? $0.get()).flatMap(column)) } }
+        environment.administratorConnection.query(sql) { if lease.isActive { done((try? $0.get()).flatMap { column($0, of: insert) }) } }
     }
 
-    private func column(_ found: SmallResult) -> Column? {
+    private func column(_ found: SmallResult, of insert: PlainInsert) -> Column? {
         guard found.rows.count == 1, let database = found["db"], let table = found["name"], let ordinal = found["ordinal"].flatMap({ Int($0) }),
             let bytes = Self.bytesByType[found["type"] ?? ""]
         else { return nil }
         let increments: [String?] = [found["increment"], lease.connection.session.variables["auto_increment_increment"]]
         return Column(
             table: TableMap.Name(database: database, table: table), index: ordinal - 1, bytes: bytes,
-            increment: increments.compactMap { $0.flatMap { UInt64($0) } }.max() ?? 1)
+            increment: increments.compactMap { $0.flatMap { UInt64($0) } }.max() ?? 1,
+            isConsecutive: !insert.mayMixExplicitValues(inColumn: found["field"] ?? "", isFirst: ordinal == 1))
     }
 }

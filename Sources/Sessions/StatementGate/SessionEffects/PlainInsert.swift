@@ -1,7 +1,7 @@
 /// An INSERT that adds each row of its own text or fails, so that the AUTO_INCREMENT values cannot change which rows it touches.
 ///
 /// The text does not show whether the table has a trigger or is a view, or whether a called name is a stored function.
-package struct PlainInsert: Equatable {
+package struct PlainInsert {
     /// These words begin an upsert, or a query, which may call a function through a view.
     private static let otherFormWords: Set<String> = ["duplicate", "select", "with", "table"]
 
@@ -9,6 +9,9 @@ package struct PlainInsert: Equatable {
     package let table: [UInt8]
     /// The names that a parenthesis follows, apart from the table's.
     package let calledNames: Set<[UInt8]>
+    private let tokens: TokenBuffer
+    /// The tokens behind the table's name.
+    private let rest: Range<Int>
 
     /// Returns nil for any other statement.
     package init?(_ sql: [UInt8], _ kind: Classification, mode: LexicalMode) {
@@ -26,5 +29,37 @@ package struct PlainInsert: Equatable {
         database = target.database
         table = target.table
         calledNames = Set(calls.map { tokens.elements[$0].content })
+        (self.tokens, self.rest) = (tokens, rest)
+    }
+
+    /// Returns false if the text shows that every row generates the column's value, or that none does. An explicit value moves later generated ones.
+    ///
+    /// - Parameter isFirst: whether it is the table's first column. Invisible columns hide the place of any other in a row without a list of names.
+    package func mayMixExplicitValues(inColumn name: String, isFirst: Bool) -> Bool {
+        guard let keyword = tokens.topLevelIndices(rest).first, ["values", "value"].contains(tokens.word(keyword)) else { return true }
+        let listed: [Range<Int>] = items(at: rest.lowerBound) ?? []
+        let names: [String] = listed.map { $0.count == 1 ? tokens.name($0.lowerBound) : "" }
+        guard (names + [name]).allSatisfy({ !$0.isEmpty && $0 != "_rowid" && $0.allSatisfy(\.isASCII) }) else { return true }
+        let place: Int? = names.isEmpty ? (isFirst ? 0 : nil) : names.firstIndex(of: name.lowercased())
+        if !names.isEmpty, place == nil { return false }
+        let end: Int = tokens.topLevelIndices(rest).first { tokens.word($0) == "returning" } ?? rest.upperBound
+        let areGenerated: Set<Bool?> = Set(tokens.splitAtCommas(in: keyword + 1..<end).map { generatesValue(row: $0.lowerBound, at: place) })
+        return areGenerated != [true] && areGenerated != [false]
+    }
+
+    /// Returns nil if the text does not show it.
+    private func generatesValue(row: Int, at place: Int?) -> Bool? {
+        guard let values = items(at: row) else { return nil }
+        if values.isEmpty { return true }
+        guard let place, place < values.count, values[place].count == 1 else { return nil }
+        let token: TokenBuffer.BufferedToken = tokens.elements[values[place].lowerBound]
+        if token.word == "null" || token.word == "default" { return true }
+        return token.kind == .number && UInt64(String(decoding: token.content, as: UTF8.self)) ?? 0 > 0 ? false : nil
+    }
+
+    /// Returns the items in the parentheses that open at the index, or nil if none do.
+    private func items(at index: Int) -> [Range<Int>]? {
+        guard tokens.isCharacter(index, "(") else { return nil }
+        return tokens.splitAtCommas(in: index + 1..<max(index + 1, tokens.indexAfterParentheses(index, in: rest) - 1))
     }
 }

@@ -18,6 +18,18 @@ struct ReplaySafetyTests {
     ])
     func `any other insert is not`(sql: String) { #expect(insert(sql) == nil) }
 
+    @Test(arguments: [
+        ("(a) VALUES (1), (?)", false, false), ("(a, `ID`) VALUES (f(1, 2), NULL), (2, DEFAULT) RETURNING a, id", false, false),
+        ("() VALUES (), ()", false, false), ("(id) VALUE (1), (7)", false, false), ("VALUES (NULL, 1), (NULL, 2)", false, true),
+        ("VALUES (NULL), (10), (NULL)", true, true), ("(id) VALUES (0), (10), (0)", true, true), ("(id) VALUES (0.1), (10)", true, true),
+        ("(id) VALUES (?)", true, true), ("(id) VALUES (NULL), (NULL IS NULL)", true, true), ("(t.id) VALUES (NULL), (9)", true, true),
+        ("(_rowid) VALUES (NULL), (9)", true, true), ("SET id = ?", true, true), ("PARTITION (p) VALUES (NULL), (9)", true, true),
+    ])
+    func `generated values follow one another only if no row can give its own`(rest: String, asFirst: Bool, asLater: Bool) throws {
+        let plain = try #require(insert("INSERT INTO t " + rest))
+        #expect([true, false].map { plain.mayMixExplicitValues(inColumn: "Id", isFirst: $0) } == [asFirst, asLater])
+    }
+
     @Test func `the names that may be stored functions are listed`() {
         #expect(insert("INSERT INTO t (a) VALUES (`f`(1) + g (2))")?.calledNames == Set(["VALUES", "f", "g"].map { Array($0.utf8) }))
     }
