@@ -35,7 +35,10 @@ extension ClusterTier {
         }
 
         @Test func `a replay keeps its IDs only if no other row has had them`() throws {
-            let taken = ["single": "VALUES (NULL)", "several": "VALUES (NULL), (NULL), (NULL)", "returned": "VALUES (), (), () RETURNING id"]
+            let taken = [
+                "single": "VALUES (NULL)", "several": "VALUES (NULL), (NULL), (NULL)", "returned": "VALUES (), (), () RETURNING id",
+                "mixed": "VALUES (NULL), (10), (NULL)",
+            ]
             let schema =
                 (taken.keys + ["passed"]).map { "CREATE TABLE \($0) (id SMALLINT AUTO_INCREMENT PRIMARY KEY)" }
                 + ["CREATE TABLE shared (id INT AUTO_INCREMENT, KEY (id))"]
@@ -56,7 +59,7 @@ extension ClusterTier {
                 kill(gateway, SIGCONT)
                 for sql in [
                     "INSERT INTO single VALUES (NULL)", "INSERT INTO several VALUES (3)", "INSERT INTO returned VALUES (3)",
-                    "INSERT INTO shared VALUES (NULL)", "INSERT INTO passed VALUES (NULL)",
+                    "INSERT INTO shared VALUES (NULL)", "INSERT INTO passed VALUES (NULL)", "INSERT INTO mixed VALUES (11)",
                 ] + (taken.keys + ["passed"]).map({ "DELETE FROM \($0)" }) + ["SELECT RELEASE_LOCK('gate')"] { try other.run(sql) }
                 for driver in losers { try driver.refused(1213, "COMMIT") }
                 try winner.run("COMMIT")
@@ -86,6 +89,44 @@ extension ClusterTier {
                 cluster.master.kill()
                 #expect(try session().run(draw) == ["201"])
                 _ = try refill.value()
+            }
+        }
+
+        @Test(arguments: [1, -1]) func `a transaction draws while DDL waits for it, and its values are not given out again`(step: Int) throws {
+            try Cluster.runWithGateway(["CREATE SEQUENCE s INCREMENT \(step) CACHE 2"]) { cluster, session in
+                let drivers = try (0..<2).map { _ in try session("BEGIN", "SELECT NEXTVAL(s)") }
+                nonisolated(unsafe) let admin = try Driver(cluster.master, database: "d")
+                let alter = Background { try? admin.run("ALTER SEQUENCE s CACHE 50") }
+                let waiting = "SELECT COUNT(*) FROM information_schema.PROCESSLIST WHERE STATE = 'Waiting for table metadata lock'"
+                try waitUntil("the DDL waits") { try cluster.master.root(waiting) == "1" }
+                for value in 3...5 { #expect(try drivers[value % 2].run("SELECT NEXTVAL(s)") == ["\(value * step)"]) }
+                #expect(try drivers[0].refused(1105, "SELECT FOUND_ROWS()").contains("DIAGNOSTICS-GONE"))
+                #expect(try drivers[1].run("SELECT @@lock_wait_timeout = @@GLOBAL.lock_wait_timeout") == ["1"])
+                #expect(try drivers[1].run("SELECT FOUND_ROWS()") == ["1"])
+                #expect(try cluster.master.root("SELECT next_value FROM ddbnode.sequences") == "\(7 * step)")
+                for driver in drivers { try driver.run("COMMIT") }
+                #expect(try alter.value() == [])
+                cluster.master.kill()
+                #expect(try session().run("SELECT NEXTVAL(s)") == ["\(7 * step)"])
+            }
+        }
+
+        @Test func `DDL on several sequences in turn ends no transaction`() throws {
+            try Cluster.runWithGateway(["CREATE SEQUENCE s0 CACHE 2", "CREATE SEQUENCE s1 NOCACHE"]) { _, session in
+                nonisolated(unsafe) let drivers = try (0..<4).map { _ in try session("SET character_set_results = utf16") }
+                let clients = (0..<4).map { index in
+                    Background { for _ in 0..<40 { for sql in ["BEGIN", "DO NEXTVAL(s\(index % 2))", "COMMIT"] { try drivers[index].run(sql) } } }
+                }
+                let admin = try session()
+                for round in 0..<60 { try admin.run("ALTER SEQUENCE s\(round % 2) CACHE 3") }
+                for client in clients { #expect(throws: Never.self) { try client.value() } }
+            }
+        }
+
+        @Test func `a lock on a sequence does not wait for itself`() throws {
+            try Cluster.runWithGateway(Self.sequenceSchema) { _, session in
+                let driver = try session("CREATE TABLE other (i INT)", "LOCK TABLES s WRITE")
+                #expect(try driver.run("SELECT NEXTVAL(s)") == ["1"])
             }
         }
 

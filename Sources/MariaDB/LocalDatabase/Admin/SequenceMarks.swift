@@ -32,6 +32,24 @@ package struct SequenceMark: Equatable, Sendable {
     }
 }
 
+/// A row of `SequenceMarks.stateSQL`.
+package struct SequenceState: Sendable {
+    private let mark: SequenceMark
+    private let direction: Int128
+
+    package init?(_ row: [String?]) {
+        guard let mark = SequenceMark(row), let increment = row[0].flatMap({ Int128($0) }) else { return nil }
+        self.mark = mark
+        direction = increment < 0 ? -1 : 1
+    }
+
+    /// Returns this state's mark, or the other one if the sequence reaches that later.
+    package func mark(notBefore other: SequenceMark?) -> SequenceMark {
+        guard let other, (other.round, other.value * direction) > (mark.round, mark.value * direction) else { return mark }
+        return other
+    }
+}
+
 /// The SQL for `ddbnode.sequences`, the replicated table that has the mark of each sequence in use.
 package enum SequenceMarks {
     package static let createSQL: String = """
@@ -51,9 +69,10 @@ package enum SequenceMarks {
         return marks
     }
 
-    /// The query fails instead of waiting for a lock.
+    /// The query fails instead of waiting for a lock. Its result does not depend on `character_set_results` or `sql_select_limit`.
     package static func stateSQL(_ sequence: SequenceName) -> String {
-        "SET STATEMENT lock_wait_timeout=0 FOR SELECT next_not_cached_value, cycle_count FROM \(sequence.sql)"
+        let columns: [String] = ["increment", "next_not_cached_value", "cycle_count"].map { "CAST(`\($0)` AS BINARY)" }
+        return "SET STATEMENT lock_wait_timeout=0 FOR SELECT \(columns.joined(separator: ", ")) FROM \(sequence.sql) LIMIT 1"
     }
 
     /// Returns the statements that turn the table's rows from `old` into `new`.

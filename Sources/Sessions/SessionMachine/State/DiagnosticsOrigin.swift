@@ -13,8 +13,11 @@ struct DiagnosticsOrigin {
     private var lastStatement: Place?
     /// `FOUND_ROWS()` belongs to the last query.
     private var lastQuery: Place?
+    /// Whether the node has read a table behind the current statement, in its connection.
+    var isOverwritten: Bool = false
 
     mutating func statementRan(at place: Place, setsFoundRows: Bool) {
+        guard !isOverwritten else { return (lastStatement, lastQuery, isOverwritten) = (.nowhere, .nowhere, false) }
         lastStatement = place
         if setsFoundRows { lastQuery = place }
     }

@@ -238,6 +238,9 @@ package struct SessionState {
         if statement.setsFoundRows, !isCertain { diagnostics.queryMayHaveRun(at: diagnosticsPlace) }
     }
 
+    /// A query of the node's own replaces the warnings and counts of the statement whose reply is about to end.
+    package mutating func diagnosticsOverwritten() { diagnostics.isOverwritten = true }
+
     /// A local preparation or syntax check that fails leaves its error in the connection, as a statement does.
     package mutating func localPreparationFailed() { if !lastRanOnMaster { diagnostics.statementRan(at: diagnosticsPlace, setsFoundRows: false) } }
 

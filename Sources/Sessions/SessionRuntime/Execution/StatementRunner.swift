@@ -243,15 +243,14 @@ struct StatementRunner {
         else {
             return completeTransactionID(statement, end, stream, lease)
         }
-        environment.callDelegate { _, reply in
-            keeper(use, reply)
-        } done: { (problem: String?) in
+        let wait: SequenceWait = SequenceWait(scope: scope, lease: lease, keeper: keeper) { problem in
             guard let problem else { return completeTransactionID(statement, end, stream, lease) }
             // The client must not use the statement's values, so its transaction ends like one whose connection has broken.
             lease.connection.close()
             let message: String = "the node has ended it, because the state of a sequence could not be replicated: \(problem)"
             completeTransactionID(statement, .failure(DatabaseError(number: 1927, state: "70100", message: Array(message.utf8))), stream, lease)
         }
+        wait.begin(use)
     }
 
     private func completeTransactionID(_ statement: LocalStatement, _ end: ReplyStream.End, _ stream: ReplyStream, _ lease: ConnectionLease) {

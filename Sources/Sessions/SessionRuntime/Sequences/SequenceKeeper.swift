@@ -13,7 +13,7 @@ import NodeLogging
 ///
 /// One round reads the sequences of all statements that wait, and stores the marks that have changed. Its writes wait for a quorum.
 @LoopActor package final class SequenceKeeper {
-    private typealias Completion = @LoopActor (String?) -> Void
+    private typealias Completion = @LoopActor (SequenceWatch.Outcome) -> Void
 
     @LoopActor private final class Waiter {
         let use: SequenceUse
@@ -79,7 +79,7 @@ import NodeLogging
         let waiter: Waiter = Waiter(use, done)
         waiter.timer = context.loop.after(milliseconds: context.settings.replication.ackTimeoutMs) { [self] in
             waiters.removeAll { $0 === waiter }
-            finish(waiter, "the sequence is locked, or too few nodes have answered")
+            finish(waiter, .failed(reason: "the sequence is locked, or too few nodes have answered"))
         }
         enqueue(waiter)
     }
@@ -89,9 +89,9 @@ import NodeLogging
         beginRound()
     }
 
-    private func finish(_ waiter: Waiter, _ problem: String?) {
+    private func finish(_ waiter: Waiter, _ outcome: SequenceWatch.Outcome) {
         context.loop.cancel(waiter.timer.take())
-        waiter.done.take()?(problem)
+        waiter.done.take()?(outcome)
     }
 
     // MARK: A round
@@ -123,14 +123,21 @@ import NodeLogging
         let used: [[SequenceName]] = round.map { isCurrent ? $0.use.words.map(reach.sequences) ?? reach.sequences : reach.sequences }
         // The mark of a dropped sequence would advance a later one of that name.
         let wanted: Set<SequenceName> = Set(used.joined()).union(isCurrent ? [] : Array(marks.keys))
-        readStates(Array(wanted)[...], into: marks, locked: [], round) { [self] new, locked in
+        readStates(Array(wanted)[...], into: marks, locked: [], round) { [self] found, locked in
+            // Sessions report their states in any order.
+            let new: [SequenceName: SequenceMark] = round.flatMap(\.use.lockedStates).reduce(into: found) { marks, state in
+                if locked.contains(state.key) { marks[state.key] = state.value.mark(notBefore: marks[state.key]) }
+            }
             let writes: [String] = SequenceMarks.storeSQL(new, over: marks)
             connection.runInOrder((hasTable || writes.isEmpty ? [] : [SequenceMarks.createSQL]) + writes) { [self] result in
                 if case .failure(let error) = result { return fail(round, error) }
                 (self.marks, hasTable) = (new, hasTable || !writes.isEmpty)
                 for (waiter, sequences) in zip(round, used) {
-                    if locked.isDisjoint(with: sequences) || waiter.use.holdsLocks {
-                        finish(waiter, nil)
+                    let unread: [SequenceName] = sequences.filter { locked.contains($0) && waiter.use.lockedStates[$0] == nil }
+                    if unread.isEmpty || waiter.use.holdsLocks {
+                        finish(waiter, .replicated)
+                    } else if waiter.use.canReadLocked, !waiter.use.requested.isSuperset(of: unread) {
+                        finish(waiter, .locked(unread))
                     } else {
                         context.loop.after(milliseconds: Self.retryMs) { [self] in enqueue(waiter) }
                     }
@@ -168,7 +175,7 @@ import NodeLogging
     private func fail(_ round: [Waiter], _ error: DatabaseError) {
         if !error.lostConnection { context.log.error("the mark of a sequence could not be stored", ["error": "\(error)"]) }
         marks = nil
-        for waiter in round { finish(waiter, error.messageText) }
+        for waiter in round { finish(waiter, .failed(reason: error.messageText)) }
         endRound()
     }
 

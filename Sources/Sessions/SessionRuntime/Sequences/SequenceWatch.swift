@@ -13,12 +13,25 @@ struct SequenceUse: Sendable {
     let changesList: Bool
     /// Whether the session holds table locks, which may be what keeps the node from reading a sequence.
     let holdsLocks: Bool
+    /// Whether the session offers to read the sequences that the keeper finds locked.
+    var canReadLocked: Bool = false
+    /// The sequences that the keeper has asked the session to read.
+    var requested: Set<SequenceName> = []
+    /// The states that the session has read. Its transaction keeps DDL away from these sequences.
+    var lockedStates: [SequenceName: SequenceState] = [:]
 }
 
 /// Tells the client loops of a master which statements need its `SequenceKeeper`. It is thread-safe.
 final class SequenceWatch: Sendable {
-    /// Replicates the marks that a statement needs. The completion handler receives nil on success, and otherwise the reason.
-    typealias Keeper = @LoopActor @Sendable (SequenceUse, @escaping @LoopActor @Sendable (String?) -> Void) -> Void
+    enum Outcome: Sendable {
+        case replicated
+        case failed(reason: String)
+        /// The session must read these sequences itself, and ask again.
+        case locked([SequenceName])
+    }
+
+    /// Replicates the marks that a statement needs.
+    typealias Keeper = @LoopActor @Sendable (SequenceUse, @escaping @LoopActor @Sendable (Outcome) -> Void) -> Void
 
     private struct State {
         var keeper: Keeper?
@@ -61,7 +74,8 @@ final class SequenceWatch: Sendable {
         let isNamed: Bool = words.flatMap { current.reach?.sequences(namedBy: $0).isEmpty } != true
         let isUnknown: Bool = hasSucceeded && kind.sessionFacts.contains(.advancesSequence) && !isNamed && !session.pins.mayHaveTemporaryTables
         let mayDefine: Bool = isDDL && words.map { $0.contains("sequence") || isNamed && !$0.isDisjoint(with: ["rename", "like"]) } ?? true
-        let use: SequenceUse = SequenceUse(words: words, changesList: isUnknown || mayDefine, holdsLocks: session.pins.contains(.tableLocks))
+        let holdsLocks: Bool = session.pins.contains(.tableLocks) || kind.sessionFacts.contains(.locksTables)
+        let use: SequenceUse = SequenceUse(words: words, changesList: isUnknown || mayDefine, holdsLocks: holdsLocks)
         guard let reach = current.reach, !use.changesList else { return (use, keeper) }
         guard reach.generation == generation else { return reach.sequences.isEmpty ? nil : (use, keeper) }
         return (drawsOnlyThroughView ? words?.isDisjoint(with: reach.views) != true && !reach.views.isEmpty : isNamed) ? (use, keeper) : nil
