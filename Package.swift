@@ -341,7 +341,7 @@ let testTargets: [Target] = [
         [
             "AdminAPI", "AdminService", "Authentication", "ClusterModel", "ConsistencyCheck", "EventLoop", "LocalDatabase", "Logging",
             "MariaDBConnector", "MySQLProtocol", "NodeConfig", "NodeCore", "NodeLogging", "PeerProtocol", "SessionRuntime", "StatementGate",
-            "ComponentHarness", "TextFrontEnd", "TextProtocol",
+            "ComponentHarness", "SessionMachine", "TextFrontEnd", "TextProtocol",
         ]),
     tests(
         "Tests/Component/Storage/StorageTests",

@@ -71,6 +71,7 @@ final class DirectExecution: ResultSink {
     }
 
     private var environment: SessionEnvironment { scope.environment }
+    private var beganNs: UInt64 { replies.currentStatement?.beganNs ?? EventLoop.nowNanoseconds() }
 
     // MARK: Beginning
 
@@ -135,7 +136,6 @@ final class DirectExecution: ResultSink {
         guard let run = run.take() else { return }
         driver.directExecutionWasHandedOver()
         environment.loop.cancel(commitCheckTimer.take())
-        let beganNs: UInt64 = replies.currentStatement?.beganNs ?? EventLoop.nowNanoseconds()
         let beganMs: Int = Int(beganNs / 1_000_000)
         scope.machine.takeOver(run.statement, number: run.number, run.options, receivedAtMs: beganMs, environment.conditions)
         var statement: LocalStatement = LocalStatement(run.statement, replies: replies, done: driver.executionEnded)
@@ -212,7 +212,7 @@ final class DirectExecution: ResultSink {
         let connection: MariaDBConnection = run.connection
         guard !end.hasMoreResults, end.warningCount == 0, !end.hasSessionChanged, connection.isOpen,
             connection.session.changeCount == run.changeCountBefore, run.probe?.gtid == nil,
-            connections.sequenceUse(by: run.statement, hasSucceeded: true) == nil
+            connections.sequenceUse(by: run.statement, beganNs: beganNs, hasSucceeded: true) == nil
         else { return false }
         connections.recordInsertID(end.insertID, of: run.statement)
         if let probe = run.probe {

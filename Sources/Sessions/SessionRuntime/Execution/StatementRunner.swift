@@ -230,7 +230,7 @@ struct StatementRunner {
         }
         stream.holdsEarlierEnds =
             (statement.classification.mayRunProgram || statement.classification.statementCount > 1)
-            && connections.sequenceUse(by: statement.statement) != nil
+            && connections.sequenceUse(by: statement.statement, beganNs: stream.beganNs) != nil
         lease.replyStream = stream
         if lease.mayCommit, environment.commitsWaitForQuorum { connections.enforceCommitTimeout(of: statement, lease, elapsedMs: elapsedMs) }
         return stream
@@ -238,8 +238,9 @@ struct StatementRunner {
 
     private func replyEnded(_ statement: LocalStatement, _ end: ReplyStream.End, _ stream: ReplyStream, _ lease: ConnectionLease) {
         if lease.pendingDDL != nil { DDLRecorder(environment: environment).replyEnded(end, lease) }
-        guard lease.isActive, lease.connection.isOpen,
-            let (use, keeper) = connections.sequenceUse(by: statement.statement, hasSucceeded: (try? end.get()) != nil)
+        let hasSucceeded: Bool = (try? end.get()) != nil
+        guard lease.isActive, lease.connection.isOpen || hasSucceeded,
+            let (use, keeper) = connections.sequenceUse(by: statement.statement, beganNs: stream.beganNs, hasSucceeded: hasSucceeded)
         else {
             return completeTransactionID(statement, end, stream, lease)
         }

@@ -79,6 +79,7 @@ package import NodeCore
         var setup = [defaults.connectionSetupSQL(statementMs: settings.limits.statementTimeoutMs, waitTimeoutS: DatabaseServer.waitTimeoutS)]
         // The gate already refuses writes on a slave. This blocks any that it misses, whatever the account's privileges are.
         if currentFacts().statementRole == .slave { setup.append("SET SESSION TRANSACTION READ ONLY") }
+        if sequenceKeeper == nil { loops.sharedState.sequences.beginRun(nowNs: EventLoop.nowNanoseconds()) }
         if currentFacts().statementRole == .master, sequenceKeeper == nil, context.database.isPrivate {
             sequenceKeeper = context.adminTarget.map { SequenceKeeper(context, loops.sharedState, $0) }
         }

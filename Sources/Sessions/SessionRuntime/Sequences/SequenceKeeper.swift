@@ -66,9 +66,9 @@ import NodeLogging
 
     private func publish() { if !isStopped { shared.sequences.publish(reach) { [self] in replicateMarks(for: $0, done: $1) } } }
 
+    /// The keeper stays published, and fails the statements that still need a mark.
     func stop() {
         isStopped = true
-        shared.sequences.publish(nil, by: nil)
         connection.setTarget(nil)
     }
 

@@ -22,6 +22,8 @@ struct SequenceUse: Sendable {
 }
 
 /// Tells the client loops of a master which statements need its `SequenceKeeper`. It is thread-safe.
+///
+/// A reply can be read after its database has stopped. It still goes to the keeper of that run, which then fails it.
 final class SequenceWatch: Sendable {
     enum Outcome: Sendable {
         case replicated
@@ -42,6 +44,9 @@ final class SequenceWatch: Sendable {
     private static let ddlClasses: StatementClasses = [StatementClasses(.tableDefinition), StatementClasses(.drop)]
 
     private let state: Mutex<State> = Mutex(State())
+    /// The state for the statements that began before `runBeganNs`.
+    private let formerState: Mutex<State> = Mutex(State())
+    private let runBeganNs: Atomic<UInt64> = Atomic(0)
     /// A lock-free summary, because every statement reads it.
     private let mayExist: Atomic<Bool> = Atomic(false)
 
@@ -51,9 +56,23 @@ final class SequenceWatch: Sendable {
         mayExist.store(keeper != nil && reach?.sequences.isEmpty != true, ordering: .releasing)
     }
 
+    /// Call this when the database opens again after its keeper has stopped, before another keeper starts.
+    func beginRun(nowNs: UInt64) {
+        guard case let stopped = state.withLock({ $0 }), stopped.keeper != nil else { return }
+        formerState.withLock { $0 = stopped }
+        runBeganNs.store(nowNs, ordering: .releasing)
+        publish(nil, by: nil)
+    }
+
+    private func state(at beganNs: UInt64) -> State {
+        let current: State = state.withLock { $0 }
+        return beganNs < runBeganNs.load(ordering: .acquiring) ? formerState.withLock { $0 } : current
+    }
+
     /// Returns false for nearly all statements on a server without sequences.
-    func mayConcern(_ kind: Classification) -> Bool {
-        mayExist.load(ordering: .acquiring) || kind.sessionFacts.contains(.advancesSequence) || !kind.classes.isDisjoint(with: Self.ddlClasses)
+    func mayConcern(_ kind: Classification, beganNs: UInt64) -> Bool {
+        mayExist.load(ordering: .acquiring) || beganNs < runBeganNs.load(ordering: .acquiring)
+            || kind.sessionFacts.contains(.advancesSequence) || !kind.classes.isDisjoint(with: Self.ddlClasses)
     }
 
     /// Returns nil if the statement can have used or changed no sequence.
@@ -61,14 +80,15 @@ final class SequenceWatch: Sendable {
     /// - Parameters:
     ///   - generation: the current value of `SharedClientState.routineGeneration`.
     ///   - mayReadViews: whether a view may exist that calls a function or uses a sequence.
-    func use(by statement: Statement, hasSucceeded: Bool, _ session: borrowing LocalState, mode: LexicalMode, generation: Int, mayReadViews: Bool)
-        -> (SequenceUse, Keeper)?
-    {
+    func use(
+        by statement: Statement, beganNs: UInt64, hasSucceeded: Bool, _ session: borrowing LocalState, mode: LexicalMode, generation: Int,
+        mayReadViews: Bool
+    ) -> (SequenceUse, Keeper)? {
         let kind: Classification = statement.classification
         let isDDL: Bool = !kind.classes.isDisjoint(with: Self.ddlClasses)
         let drawsOnlyThroughView: Bool = !isDDL && !kind.mayAdvanceSequence && !kind.hasCompoundStatement
         guard statement.form.executesStatement, !drawsOnlyThroughView || mayReadViews && kind.classes != StatementClasses(.transaction),
-            case let current = state.withLock({ $0 }), let keeper = current.keeper
+            case let current = state(at: beganNs), let keeper = current.keeper
         else { return nil }
         let words: Set<String>? = Self.words(of: statement, in: session.database, mode: mode)
         let isNamed: Bool = words.flatMap { current.reach?.sequences(namedBy: $0).isEmpty } != true
