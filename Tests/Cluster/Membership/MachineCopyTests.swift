@@ -106,6 +106,28 @@ extension ClusterTier {
             }
         }
 
+        @Test func `a reverted master that has given its slave's ID to another node follows that slave`() throws {
+            try runWithSnapshot(slaves: 0) { cluster in
+                let (master, slave) = (cluster.master, try cluster.add("late"))
+                try slave.launch()
+                try waitUntil("the slave has joined") { rows(slave)?.count == 5 }
+                try slave.stop()
+                try restart(master, after: Self.revert)
+                let other = try cluster.add("other")
+                try other.launch()
+                try waitUntil("another node has that ID") { rows(other) == [] && (try? other.status("node")) == "2" }
+                for node in [other, master] { try node.stop() }
+                try slave.launch()
+                try waitUntil("it is promoted") { (try? slave.connect().ok(".promote site-lost")) != nil }
+                for node in [master, other] { try node.launch() }
+                try waitUntil("the master follows", within: 90) { rows(master)?.count == 5 && (try? master.status("role")) == "slave" }
+                try waitUntil("the other node reports a problem") { other.health?.hasPrefix("All is well") == false }
+                try insert(6...6, on: slave)
+                try waitUntil("it stays that way") { rows(master)?.count == 6 }
+                #expect(try slave.status("role") == "master")
+            }
+        }
+
         @Test func `a slave that is loaded by hand is no sign of a revert`() throws {
             try runWithSnapshot(slaves: 2) { cluster in
                 let (broken, healthy) = (cluster.slave(1), cluster.slave(2))

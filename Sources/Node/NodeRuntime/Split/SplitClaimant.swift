@@ -72,10 +72,13 @@ import SystemIO
         }
     }
 
-    /// A member whose list is older than this node's admission gives no status, but answers a claim. A removed node makes none.
+    /// A member whose list lacks this node's admission gives no status, but answers a claim. A removed node makes none.
+    ///
+    /// A reverted master may have given this node's ID to another one since.
     private func isUnknown(in listText: String?) -> Bool {
         guard let list = listText.flatMap(Membership.parse) else { return false }
-        return list.configuration.member(context.id) == nil && !list.removedMembers.contains { $0.id == context.id }
+        let uuid: String = context.identity.uuid
+        return !list.configuration.members.contains { $0.uuid == uuid } && !list.removedMembers.contains { $0.uuid == uuid }
     }
 
     private func earlierReleaseVerdict(_ status: PeerStatus, _ claim: SplitClaim, _ split: Split) -> SplitVerdict {
