@@ -43,13 +43,14 @@ package struct PlainInsert {
         let place: Int? = names.isEmpty ? (isFirst ? 0 : nil) : names.firstIndex(of: name.lowercased())
         if !names.isEmpty, place == nil { return false }
         let end: Int = tokens.topLevelIndices(rest).first { tokens.word($0) == "returning" } ?? rest.upperBound
-        let areGenerated: Set<Bool?> = Set(tokens.splitAtCommas(in: keyword + 1..<end).map { generatesValue(row: $0.lowerBound, at: place) })
+        let areGenerated: Set<Bool?> = Set(tokens.splitAtCommas(in: keyword + 1..<end).map { generatesValue(row: $0, at: place) })
         return areGenerated != [true] && areGenerated != [false]
     }
 
     /// Returns nil if the text does not show it.
-    private func generatesValue(row: Int, at place: Int?) -> Bool? {
-        guard let values = items(at: row) else { return nil }
+    private func generatesValue(row: Range<Int>, at place: Int?) -> Bool? {
+        // Anything behind the parentheses, such as UNION, may add rows.
+        guard let values = items(at: row.lowerBound), tokens.indexAfterParentheses(row.lowerBound, in: row) == row.upperBound else { return nil }
         if values.isEmpty { return true }
         guard let place, place < values.count, values[place].count == 1 else { return nil }
         let token: TokenBuffer.BufferedToken = tokens.elements[values[place].lowerBound]

@@ -24,6 +24,8 @@ struct ReplaySafetyTests {
         ("VALUES (NULL), (10), (NULL)", true, true), ("(id) VALUES (0), (10), (0)", true, true), ("(id) VALUES (0.1), (10)", true, true),
         ("(id) VALUES (?)", true, true), ("(id) VALUES (NULL), (NULL IS NULL)", true, true), ("(t.id) VALUES (NULL), (9)", true, true),
         ("(_rowid) VALUES (NULL), (9)", true, true), ("SET id = ?", true, true), ("PARTITION (p) VALUES (NULL), (9)", true, true),
+        ("VALUES (NULL) UNION ALL VALUES (10), (NULL)", true, true), ("(id) (VALUES (NULL)) UNION ALL (VALUES (10), (NULL))", true, true),
+        ("(id) VALUES (NULL), (NULL) UNION ALL (VALUES (10))", true, true),
     ])
     func `generated values follow one another only if no row can give its own`(rest: String, asFirst: Bool, asLater: Bool) throws {
         let plain = try #require(insert("INSERT INTO t " + rest))
