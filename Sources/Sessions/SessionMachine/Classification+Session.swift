@@ -33,6 +33,9 @@ extension Classification {
         hasCompoundStatement || classes.contains(.opaque) || !sessionFacts.isDisjoint(with: [.callsRoutine, .executesPrepared])
     }
 
+    /// Whether a part of the reply may precede its end.
+    package var mayHaveResultsBeforeEnd: Bool { statementCount > 1 || rowChange == nil || hasReturningClause }
+
     var writesOrControlsTransaction: Bool { isWrite || transactionVerb != nil }
 
     /// A function or a prepared statement may change data although the text looks like a query.

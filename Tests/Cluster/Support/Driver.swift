@@ -112,6 +112,14 @@ final class Driver {
         }
     }
 
+    /// Calls `onRow` with each row's first field as soon as it arrives, as a streaming driver does.
+    func stream(_ sql: String, onRow: (String) throws -> Void) throws {
+        guard mysql_real_query(mysql, sql, UInt(sql.utf8.count)) == 0, let result = mysql_use_result(mysql) else { throw Self.error(of: mysql) }
+        defer { mysql_free_result(result) }
+        while let row = mysql_fetch_row(result) { try onRow(row[0].map { String(cString: $0) } ?? "-") }
+        guard mysql_errno(mysql) == 0 else { throw Self.error(of: mysql) }
+    }
+
     /// Fails with that number; gives the message.
     @discardableResult func refused(_ number: UInt32, _ sql: String, at location: SourceLocation = #_sourceLocation) throws -> String {
         do throws(DriverError) {

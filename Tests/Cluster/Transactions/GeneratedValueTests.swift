@@ -130,15 +130,78 @@ extension ClusterTier {
             }
         }
 
+        @Test(arguments: ["SELECT NEXTVAL(s); LOCK TABLES s WRITE", "LOCK TABLES s WRITE; SELECT NEXTVAL(s)"])
+        func `a request that draws and locks leaves its mark`(sql: String) throws {
+            try Cluster.runWithGateway(Self.sequenceSchema) { cluster, _ in
+                let driver = try Driver(cluster.master, database: "d", flags: Driver.multiStatements)
+                #expect(try driver.run(sql) == ["1"])
+                #expect(try cluster.master.root("SELECT next_value FROM ddbnode.sequences") == "101")
+            }
+        }
+
+        @Test func `a streamed row follows its mark`() throws {
+            try Cluster.runWithGateway(["CREATE SEQUENCE s CACHE 500", "CREATE VIEW v AS SELECT NEXTVAL(s) AS n FROM seq_1_to_2000"]) {
+                cluster, session in
+                let (driver, marks) = (try session(), try Driver(cluster.master))
+                var expected = 0
+                for (sql, count) in [
+                    ("SELECT NEXTVAL(s), SPACE(1000) FROM seq_1_to_3000", 3000), ("SELECT n, SPACE(1000) FROM v", 2000),
+                    ("SELECT NEXTVAL(s), SPACE(3000000) FROM seq_1_to_2", 2), ("SELECT NEXTVAL(s), SPACE(20000), SLEEP(0.1) FROM seq_1_to_5", 5),
+                ] {
+                    let last = expected + count
+                    try driver.stream(sql) { value in
+                        expected += 1
+                        try #require(value == "\(expected)")
+                        guard expected % 500 == 1 else { return }
+                        try #require(try marks.run("SELECT next_value > \(value) FROM ddbnode.sequences") == ["1"])
+                    }
+                    #expect(expected == last)
+                }
+            }
+        }
+
+        /// The master's node finds the replies and the new epoch at the same time.
+        @Test func `a reply that is read during the step down gives no value twice`() throws {
+            try Cluster.runWithGateway(Self.sequenceSchema + ["CREATE TABLE gate (id INT PRIMARY KEY)", "INSERT INTO gate VALUES (1)"]) {
+                cluster, session in
+                for _ in 0..<100 { try session("SELECT NEXTVAL(s)") }
+                let former = cluster.master
+                let gate = try Driver(socket: former.data + "/mariadb.sock", user: "root", database: "d")
+                for sql in ["BEGIN", "SELECT * FROM gate FOR UPDATE"] { try gate.run(sql) }
+                nonisolated(unsafe) let drivers = try (0...24).map { _ in try Driver(former, database: "d") }
+                let refill = Background { try? drivers[0].run("SELECT NEXTVAL(s), SLEEP(60)") }
+                try waitUntil("the cache is refilled") { try former.root("SELECT next_not_cached_value FROM d.s") == "201" }
+                let draws = (1...24).map { index in
+                    Background {
+                        var values: [String] = []
+                        try? drivers[index].stream("SELECT NEXTVAL(s) FROM gate LOCK IN SHARE MODE") { values.append($0) }
+                        return values
+                    }
+                }
+                let waiting = "SELECT VARIABLE_VALUE FROM information_schema.GLOBAL_STATUS WHERE VARIABLE_NAME = 'INNODB_ROW_LOCK_CURRENT_WAITS'"
+                try waitUntil("all wait at the gate") { try former.root(waiting) == "24" }
+                try former.hold()
+                try gate.run("ROLLBACK")
+                try waitUntil("a slave is master") { cluster.slaves.contains { (try? $0.status("role")) == "master" } }
+                former.signal(SIGCONT)
+                let given = try draws.flatMap { try $0.value() } + session().run("SELECT NEXTVAL(s) FROM seq_1_to_100")
+                #expect(Set(given).count == given.count)
+                _ = try refill.value()
+            }
+        }
+
         @Test func `no value is given out before a quorum has its refill`() throws {
             try Cluster.runWithGateway(Self.sequenceSchema, Self.slowElections) { cluster, session in
                 try session("SELECT NEXTVAL(s) FROM seq_1_to_100")
                 nonisolated(unsafe) let drivers = try (0..<3).map { _ in try Driver(cluster.master, database: "d") }
                 for slave in cluster.slaves { slave.kill() }
                 let draws = ["SELECT NEXTVAL(s)", "SELECT f()", "CALL p()"].enumerated().map { index, sql in
-                    Background { try? drivers[index].run(sql) }
+                    Background {
+                        var values: [String] = []
+                        return (try? drivers[index].stream(sql) { values.append($0) }) == nil ? values : ["no error"]
+                    }
                 }
-                #expect(try draws.map { try $0.value() } == [nil, nil, nil])
+                #expect(try draws.map { try $0.value() } == [[], [], []])
             }
         }
 

@@ -167,6 +167,8 @@ final class DirectExecution: ResultSink {
     var isFull: Bool { generalPath?.stream.isFull ?? (replies.isFull && streamAfterHandOver != nil) }
 
     func columns(_ columns: [ColumnDefinition]) {
+        // The general path holds back rows that may have a sequence's values.
+        if let run, connections.sequenceUse(by: run.statement, beganNs: beganNs, hasSucceeded: true) != nil { handOver() }
         if let generalPath { return generalPath.stream.columns(columns) }
         isInResultSet = true
         replies.columns(columns)

@@ -26,16 +26,16 @@ final class ReplyStream: ResultSink {
     private(set) var changedSession = false
     private(set) var hasResultSet: Bool = false
     private(set) var rowCount: UInt64 = 0
-    /// Whether earlier results stay incomplete for as long as possible, because they may have sequence values that are not replicated yet.
-    var holdsEarlierEnds: Bool = false
-    private var heldEnds: [ResultEnd] = []
     /// Whether an `InsertIDProbe` has read the session's LAST_INSERT_ID() after the statement.
     var hasProbedInsertID: Bool = false
     /// The reply's first value. It is tracked only for a statement that takes or releases a named lock.
     private(set) var lockReply: LockReply?
     private let tracksFirstValue: Bool
+    /// While this is set, it receives the results instead of the client.
+    var heldResults: HeldResults? { didSet { replies = heldResults ?? client } }
 
-    private let replies: any ReplySink
+    private let client: any ReplySink
+    private var replies: any ReplySink
     private let appliedPosition: AppliedPosition
     /// The statement's connection if it is a write. Used to omit the position from the reply while the transaction is open.
     private unowned let writingConnection: MariaDBConnection?
@@ -52,7 +52,7 @@ final class ReplyStream: ResultSink {
         _ statement: LocalStatement, isDriver: Bool, applied: AppliedPosition, connection: MariaDBConnection?,
         finished: @escaping (ReplyStream, End) -> Void
     ) {
-        replies = statement.replies
+        (client, replies) = (statement.replies, statement.replies)
         self.appliedPosition = applied
         self.onFinish = finished
         writtenBytesAtStart = statement.replies.writtenBytes
@@ -76,7 +76,6 @@ final class ReplyStream: ResultSink {
         hasResultSet = true
         guard !discardsResults else { return }
         if let pendingResultEnd { send(pendingResultEnd, more: true) }
-        sendHeldEnds()
         hasSentToClient = true
         isInResultSet = true
         replies.columns(columns)
@@ -99,12 +98,8 @@ final class ReplyStream: ResultSink {
         if !discardsResults { replies.piece(piece) }
     }
 
-    func wantsFile(_ name: [UInt8]) {
-        sendHeldEnds()
-        replies.wantsFile(name)
-    }
-
-    func progress(_ report: [UInt8]) { if !discardsResults, heldEnds.isEmpty { replies.progress(report) } }
+    func wantsFile(_ name: [UInt8]) { replies.wantsFile(name) }
+    func progress(_ report: [UInt8]) { if !discardsResults { replies.progress(report) } }
 
     func prepared(_ statement: PreparedStatement) {
         guard !discardsResults else { return }
@@ -118,17 +113,7 @@ final class ReplyStream: ResultSink {
         changedSession = changedSession || end.hasSessionChanged
         if isInResultSet { pendingResultEnd = end }
         guard end.hasMoreResults else { return onFinish(self, .success(end)) }
-        guard !isInResultSet || !mergesCallStatus else { return }
-        guard holdsEarlierEnds else { return send(end, more: true) }
-        heldEnds.append(end)
-        isInResultSet = false
-        pendingResultEnd = nil
-    }
-
-    private func sendHeldEnds() {
-        guard !heldEnds.isEmpty else { return }
-        for end in heldEnds { send(end, more: true) }
-        heldEnds = []
+        if !isInResultSet || !mergesCallStatus { send(end, more: true) }
     }
 
     func failed(_ error: DatabaseError) { onFinish(self, .failure(error)) }
@@ -136,17 +121,23 @@ final class ReplyStream: ResultSink {
     func sendFinalEnd(_ end: ResultEnd) {
         var end = end
         end.warningCount = max(end.warningCount, pendingResultEnd?.warningCount ?? 0)
-        sendHeldEnds()
         send(end, more: false)
     }
 
     func sendError(_ error: ReplyError) {
-        if case .database = error.code { sendHeldEnds() }
         discardsResults = true
         replies.failed(error)
     }
 
     func discardRemainingResults() { discardsResults = true }
+
+    /// Returns the results that were held back, and sends later ones to the client again.
+    func takeHeldResults() -> HeldResults? {
+        guard let held = heldResults else { return nil }
+        heldResults = nil
+        held.statementEnded()
+        return held
+    }
 
     /// Adds a position to the result: a committed write's own, the last that a read may have seen, and none for an uncommitted write.
     private func send(_ end: ResultEnd, more: Bool) {

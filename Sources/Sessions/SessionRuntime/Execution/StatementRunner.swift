@@ -221,6 +221,7 @@ struct StatementRunner {
         let connection: MariaDBConnection = lease.connection
         let stream = ReplyStream(statement, isDriver: scope.state.isDriverClient, applied: environment.appliedPosition, connection: connection) {
             stream, end in
+            stream.heldResults?.statementEnded()
             guard let probe else { return replyEnded(statement, end, stream, lease) }
             probe.whenAnswered {
                 stream.gtid = probe.gtid ?? stream.gtid
@@ -228,30 +229,49 @@ struct StatementRunner {
                 replyEnded(statement, end, stream, lease)
             }
         }
-        stream.holdsEarlierEnds =
-            (statement.classification.mayRunProgram || statement.classification.statementCount > 1)
-            && connections.sequenceUse(by: statement.statement, beganNs: stream.beganNs) != nil
+        if statement.classification.mayHaveResultsBeforeEnd { holdResultsIfDrawn(of: statement, stream, lease) }
         lease.replyStream = stream
         if lease.mayCommit, environment.commitsWaitForQuorum { connections.enforceCommitTimeout(of: statement, lease, elapsedMs: elapsedMs) }
         return stream
     }
 
+    private func holdResultsIfDrawn(of statement: LocalStatement, _ stream: ReplyStream, _ lease: ConnectionLease) {
+        guard let (use, keeper) = connections.sequenceUse(by: statement.statement, beganNs: stream.beganNs, hasSucceeded: true) else { return }
+        stream.heldResults = HeldResults(for: statement.replies, environment.loop, lease) { [scope] in
+            SequenceWait(scope: scope, lease: lease, keeper: keeper, done: $0).begin(use, isRunning: true)
+        } onFailure: { [weak stream] problem in
+            if let stream { failWithoutMarks(statement, problem, stream, lease) }
+        }
+    }
+
     private func replyEnded(_ statement: LocalStatement, _ end: ReplyStream.End, _ stream: ReplyStream, _ lease: ConnectionLease) {
         if lease.pendingDDL != nil { DDLRecorder(environment: environment).replyEnded(end, lease) }
+        let held: HeldResults? = stream.takeHeldResults()
         let hasSucceeded: Bool = (try? end.get()) != nil
-        guard lease.isActive, lease.connection.isOpen || hasSucceeded,
-            let (use, keeper) = connections.sequenceUse(by: statement.statement, beganNs: stream.beganNs, hasSucceeded: hasSucceeded)
-        else {
-            return completeTransactionID(statement, end, stream, lease)
+        guard lease.isActive, lease.connection.isOpen || hasSucceeded else { return completeTransactionID(statement, end, stream, lease) }
+        let proceed: () -> Void = {
+            if lease.isActive { held?.releaseAll() }
+            completeTransactionID(statement, end, stream, lease)
         }
-        let wait: SequenceWait = SequenceWait(scope: scope, lease: lease, keeper: keeper) { problem in
-            guard let problem else { return completeTransactionID(statement, end, stream, lease) }
-            // The client must not use the statement's values, so its transaction ends like one whose connection has broken.
-            lease.connection.close()
-            let message: String = "the node has ended it, because the state of a sequence could not be replicated: \(problem)"
-            completeTransactionID(statement, .failure(DatabaseError(number: 1927, state: "70100", message: Array(message.utf8))), stream, lease)
+        // A statement that has failed after some rows may have drawn too.
+        guard
+            let (use, keeper) = connections.sequenceUse(
+                by: statement.statement, beganNs: stream.beganNs, hasSucceeded: hasSucceeded || stream.rowCount > 0)
+        else { return proceed() }
+        let wait: SequenceWait = SequenceWait(scope: scope, lease: lease, keeper: keeper) {
+            if let problem = $0 { failWithoutMarks(statement, problem, stream, lease) } else { proceed() }
         }
-        wait.begin(use)
+        wait.begin(use, isRunning: false)
+    }
+
+    /// The client must not use the statement's values, so its transaction ends like one whose connection has broken.
+    private func failWithoutMarks(_ statement: LocalStatement, _ problem: String, _ stream: ReplyStream, _ lease: ConnectionLease) {
+        _ = stream.takeHeldResults()
+        lease.connection.close()
+        let message: String = "the node has ended it, because the state of a sequence could not be replicated: \(problem)"
+        let end: ReplyStream.End = .failure(DatabaseError(number: 1927, state: "70100", message: Array(message.utf8)))
+        DDLRecorder(environment: environment).connectionEnded(lease)
+        completeTransactionID(statement, end, stream, lease)
     }
 
     private func completeTransactionID(_ statement: LocalStatement, _ end: ReplyStream.End, _ stream: ReplyStream, _ lease: ConnectionLease) {

@@ -134,7 +134,7 @@ import NodeLogging
                 (self.marks, hasTable) = (new, hasTable || !writes.isEmpty)
                 for (waiter, sequences) in zip(round, used) {
                     let unread: [SequenceName] = sequences.filter { locked.contains($0) && waiter.use.lockedStates[$0] == nil }
-                    if unread.isEmpty || waiter.use.holdsLocks {
+                    if unread.isEmpty || waiter.use.drawsOnlyUnderLocks {
                         finish(waiter, .replicated)
                     } else if waiter.use.canReadLocked, !waiter.use.requested.isSuperset(of: unread) {
                         finish(waiter, .locked(unread))

@@ -5,7 +5,7 @@ import SessionMachine
 /// A statement's wait for the marks of its sequences.
 ///
 /// DDL that waits for the session's transaction locks the `SequenceKeeper` out, which is a deadlock that the server cannot see. The session
-/// then reads the sequence itself, under the metadata lock that it has.
+/// then reads the sequence itself, under the metadata lock that it has. The same holds for its own table locks.
 struct SequenceWait {
     private static let timeoutVariable: String = "lock_wait_timeout"
 
@@ -15,10 +15,11 @@ struct SequenceWait {
     /// It receives nil on success, and otherwise the reason.
     let done: (String?) -> Void
 
-    func begin(_ use: SequenceUse) {
+    /// - Parameter isRunning: whether the statement still occupies its connection.
+    func begin(_ use: SequenceUse, isRunning: Bool) {
         var use: SequenceUse = use
         // A temporary table could hide the sequence.
-        use.canReadLocked = lease.connection.inTransaction && !scope.localState.pins.mayHaveTemporaryTables
+        use.canReadLocked = !isRunning && (lease.connection.inTransaction || use.mayHoldLocks) && !scope.localState.pins.mayHaveTemporaryTables
         submit(use)
     }
 

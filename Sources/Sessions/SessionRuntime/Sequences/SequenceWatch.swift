@@ -11,8 +11,10 @@ struct SequenceUse: Sendable {
     let words: Set<String>?
     /// Whether the statement may have created or renamed a sequence, or has used one that the node does not know.
     let changesList: Bool
-    /// Whether the session holds table locks, which may be what keeps the node from reading a sequence.
-    let holdsLocks: Bool
+    /// Whether the session may hold table locks, which may be what keeps the node from reading a sequence.
+    let mayHoldLocks: Bool
+    /// Whether the statement can have drawn only under its session's table locks. No other statement's refill is then missing from the log.
+    let drawsOnlyUnderLocks: Bool
     /// Whether the session offers to read the sequences that the keeper finds locked.
     var canReadLocked: Bool = false
     /// The sequences that the keeper has asked the session to read.
@@ -94,8 +96,10 @@ final class SequenceWatch: Sendable {
         let isNamed: Bool = words.flatMap { current.reach?.sequences(namedBy: $0).isEmpty } != true
         let isUnknown: Bool = hasSucceeded && kind.sessionFacts.contains(.advancesSequence) && !isNamed && !session.pins.mayHaveTemporaryTables
         let mayDefine: Bool = isDDL && words.map { $0.contains("sequence") || isNamed && !$0.isDisjoint(with: ["rename", "like"]) } ?? true
-        let holdsLocks: Bool = session.pins.contains(.tableLocks) || kind.sessionFacts.contains(.locksTables)
-        let use: SequenceUse = SequenceUse(words: words, changesList: isUnknown || mayDefine, holdsLocks: holdsLocks)
+        let mayHoldLocks: Bool = session.pins.contains(.tableLocks) || kind.sessionFacts.contains(.locksTables)
+        let use: SequenceUse = SequenceUse(
+            words: words, changesList: isUnknown || mayDefine, mayHoldLocks: mayHoldLocks,
+            drawsOnlyUnderLocks: mayHoldLocks && kind.statementCount == 1)
         guard let reach = current.reach, !use.changesList else { return (use, keeper) }
         guard reach.generation == generation else { return reach.sequences.isEmpty ? nil : (use, keeper) }
         return (drawsOnlyThroughView ? words?.isDisjoint(with: reach.views) != true && !reach.views.isEmpty : isNamed) ? (use, keeper) : nil
