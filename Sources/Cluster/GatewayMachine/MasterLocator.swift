@@ -30,11 +30,13 @@ package struct MasterLocator {
     private var links: [NodeAddress: Link] = [:]
     /// The reason why the last link to each address has ended, until another one works.
     private var failures: [NodeAddress: String] = [:]
-    /// The caller stores this before it acts on `master`.
+    /// The caller stores this for its next start.
     package private(set) var history: MasterHistory
     /// After a time without any link, the first node to answer may belong to a side that has been replaced. So the others get a moment too.
     private var survey: (answered: Set<NodeAddress>, elapsedMs: Int)?
     private var formerMaster: MasterHistory.Statement?
+    /// A forced master, and the excluded one to which it will give way when they meet.
+    private var rivals: (forced: NodeAddress, excluded: NodeAddress)?
 
     package init(_ history: MasterHistory = MasterHistory()) { self.history = history }
 
@@ -77,6 +79,7 @@ package struct MasterLocator {
 
     /// A deposed master may not know of its successor yet, so its claim does not count once any node does.
     private mutating func chooseMaster() {
+        rivals = nil
         for node in links.values.compactMap(\.statement) { history.record(node, isFollowed: false) }
         if let survey, survey.elapsedMs < Self.surveyMsMax, !survey.answered.isSuperset(of: Set(links.keys).union(failures.keys)) {
             return master = nil
@@ -92,13 +95,28 @@ package struct MasterLocator {
         // One node may be known under two addresses.
         if !claimants.contains(where: { $0 == master }) { master = claimants.first }
         guard let master else { return }
+        if let excluded = unbrokenRival(of: master) { return (rivals, self.master) = ((master, excluded), nil) }
         formerMaster = links[master]?.statement
         if let formerMaster { history.record(formerMaster, isFollowed: true) }
+    }
+
+    /// Returns an excluded master that has served since before the forced promotion. It would discard the writes of the forced one.
+    private func unbrokenRival(of forced: NodeAddress) -> NodeAddress? {
+        guard let own = links[forced]?.statement?.standing, own.mayGiveWay, let promotion = own.promotion else { return nil }
+        return links.first { _, link in
+            guard link.heartbeat?.slot != nil, let other = link.statement, history.concerns(other), !own.removed.contains(other.standing.uuid)
+            else { return false }
+            return other.standing.promotion != promotion && other.standing.servesSinceUnixMs ?? .max < promotion.atUnixMs
+        }?.key
     }
 
     /// The cause for an application's error message.
     package var noMasterReason: String {
         if isRevoked { return "the key of this gateway was revoked; give it a new one with ddbnode join --gateway --force" }
+        if let rivals {
+            return "there are two masters, because \(rivals.forced) was promoted by force while \(rivals.excluded) kept serving; "
+                + "reconnect them, or stop one"
+        }
         let replaced: [String] = links.compactMap { address, link in
             link.heartbeat?.slot == nil ? nil : link.statement.flatMap(history.objection).map { "\(address) claims to be master, but \($0)" }
         }
@@ -106,7 +124,7 @@ package struct MasterLocator {
             reachableCount == 0
             ? "this gateway reaches no node"
             : !replaced.isEmpty
-                ? "this gateway does not reach the latest master"
+                ? "this gateway does not reach the latest master that its file gateway.master records"
                 : links.values.contains { $0.heartbeat?.knowsMaster == true }
                     ? "no master has admitted this gateway" : "the cluster has no master now"
         let listed: [String] = replaced.sorted() + failures.map { "\($0.key) \($0.value)" }.sorted()

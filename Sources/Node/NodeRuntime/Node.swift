@@ -41,7 +41,7 @@ import TableChecksums
     private var onStopped: (@LoopActor () -> Void)?
     private var isFinishing = false
 
-    private lazy var addressBook: AddressBook = AddressBook(directory: context.directory.path, log: context.log)
+    private lazy var addressBook: AddressBook = AddressBook(context.loop, directory: context.directory.path, log: context.log)
     private(set) lazy var roles: RoleState = RoleState(
         context, elections: { [unowned self] in elections }, onChange: { [unowned self] in clients.nodeChanged() })
     private lazy var database: DatabaseSupervisor = DatabaseSupervisor(

@@ -62,10 +62,10 @@ import TextFrontEnd
         self.settings = settings
         self.log = log
         own = GatewayFacts(instance: instance)
-        addressBook = AddressBook(directory: directory, log: log)
-        historyFile = MasterHistoryFile(directory: directory, log: log)
+        addressBook = AddressBook(loop, directory: directory, log: log)
+        historyFile = MasterHistoryFile(loop, directory: directory, log: log)
         locator = MasterLocator(historyFile.history)
-        members = KnownMembers(directory: directory, seeds: (settings.masterAddress.map { [$0] } ?? []) + settings.peers, log: log)
+        members = KnownMembers(loop, directory: directory, seeds: (settings.masterAddress.map { [$0] } ?? []) + settings.peers, log: log)
     }
 
     var facts: NodeFacts {
@@ -85,6 +85,22 @@ import TextFrontEnd
         facts.databaseVersion = databaseVersion
         facts.endpoints = endpoints
         return facts
+    }
+
+    /// Besides a reason not to send clients here, this can be a problem that another gateway would have too, or one of the next start.
+    var healthProblem: String? {
+        let trouble: String? = master.flatMap { descriptions[$0]?.standing?.trouble }
+        return facts.gatewayProblem ?? clients.sharedState.shortageMessage
+            ?? trouble.map { "The master is in the state \($0), so statements may wait or fail: run ddbnode status on a node." }
+            ?? historyFile.healthProblem ?? keyFileProblem
+    }
+
+    private var keyFileProblem: String? {
+        guard let path = settings.gateway.keyFile, let key = keys.first else { return nil }
+        let stored: String = String(decoding: (try? SecretFile.read(path).bytes) ?? [], as: UTF8.self)
+        guard !stored.split(whereSeparator: \.isWhitespace).contains(key.text[...]) else { return nil }
+        return "A restart may cut this gateway off, because \(path) lacks the key with which it runs. "
+            + "Reload a new key, or fetch one with ddbnode join --gateway --force."
     }
 
     private var report: GatewayMessage.Report {
@@ -273,8 +289,7 @@ extension Gateway: SessionDelegate, AdminHandler, PeerConnectionHandler {
     func perform(_ command: AdminCommand, for sender: AdminSender, done: @escaping Done) {
         guard command == .status else { return done(.failure(Self.noDatabase)) }
         checkNewSessions()
-        let health: Health =
-            (facts.gatewayProblem ?? clients.sharedState.shortageMessage).map { .problem($0) } ?? .healthy("this gateway forwards to the master.")
+        let health: Health = healthProblem.map { .problem($0) } ?? .healthy("this gateway forwards to the master.")
         let fields: [StatusField] = [
             StatusField("role", "gateway"), StatusField("cluster", settings.cluster.name), StatusField("master", facts.masterDescription),
             StatusField("key", keys.first?.id ?? "-"), StatusField("version", DDBVersion.text),

@@ -4,6 +4,7 @@ import DataDirectory
 import EventLoop
 import GatewayMachine
 import JoinTokens
+import LocalDatabase
 import NodeConfig
 import NodeCore
 import NodeLogging
@@ -150,10 +151,13 @@ import Telemetry
             version: database.version, replay: context.settings.failover.replay.rawValue, node.clientAccess.defaultVariables)
         let undone: WriterID? = context.directory.state.undonePromotion
         let split: Split? = context.membership.list.split
-        let standing: GatewayMessage.Standing = GatewayMessage.Standing(
+        var standing: GatewayMessage.Standing = GatewayMessage.Standing(
             uuid: context.directory.state.uuid,
             promotion: split.flatMap { $0.id == undone ? nil : GatewayMessage.Promotion(id: $0.id.serverID, atUnixMs: $0.beganAtUnixMs) },
             undonePromotionID: undone?.serverID, removed: Set(context.membership.removedMembers.map(\.uuid)))
+        standing.mayGiveWay = split?.isFinal == false && !context.membership.list.excludedMembers.isEmpty
+        standing.servesSinceUnixMs = node.splitResponder.servesSinceUnixMs
+        standing.trouble = context.probe.healthProblem.map { "\($0.memberState)" }
         return [.members(cluster: context.settings.cluster.name, members), .standing(standing)] + (isAdmitting ? [defaults] : [])
     }
 

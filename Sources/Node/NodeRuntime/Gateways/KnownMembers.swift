@@ -1,22 +1,23 @@
 import ClusterModel
 import DataDirectory
+import EventLoop
 import NodeLogging
 import SystemIO
 
 /// The addresses that a gateway connects to: the configured ones, and those of the members that it remembers in its data directory.
-struct KnownMembers {
-    private let path: String
+@LoopActor struct KnownMembers {
+    private let file: BackgroundFile
     private let seeds: [NodeAddress]
-    private let log: NodeLog
     /// The addresses by the UUIDs of the members' data directories.
     private var members: [String: NodeAddress] = [:]
     /// Whether a node has named the members since the gateway's start.
     private var isConfirmed: Bool = false
 
-    init(directory: String, seeds: [NodeAddress], log: NodeLog) {
-        path = directory + "/gateway.members"
+    init(_ loop: EventLoop, directory: String, seeds: [NodeAddress], log: NodeLog) {
+        let path: String = directory + "/gateway.members"
+        file = BackgroundFile(
+            loop, path: path, log: log, failureMessage: "the members can't be stored, so the next start may need a configured address")
         self.seeds = seeds
-        self.log = log
         // The file may describe another cluster if the configuration has changed.
         guard case .checked(let text)? = try? TextFile.readChecksummed(path), text.hasPrefix(header) else { return }
         for line in text.split(separator: "\n").dropFirst() {
@@ -41,9 +42,6 @@ struct KnownMembers {
         isConfirmed = true
         guard new != members else { return }
         members = new
-        do throws(SystemError) { try TextFile.replaceChecksummed(path, with: header + new.map { "\($0.key) \($0.value)\n" }.sorted().joined()) } catch
-        {
-            log.warning("the members can't be stored, so the next start may need a configured address", ["error": "\(error)"])
-        }
+        file.replace(with: header + new.map { "\($0.key) \($0.value)\n" }.sorted().joined())
     }
 }

@@ -4,25 +4,26 @@ import NodeLogging
 import SystemIO
 
 /// Looks the members' names up before an election needs them, and stores their addresses for the next start.
-struct AddressBook {
+@LoopActor struct AddressBook {
     private static let refreshIntervalMs: Int = 30_000
 
-    private let path: String
+    private let file: BackgroundFile
     private let log: NodeLog
     private var stored: [String: [String]]
     private var refreshedAtMs: [String: Int] = [:]
     private var failingHosts: Set<String> = []
 
-    init(directory: String, log: NodeLog) {
-        path = Self.path(in: directory)
+    init(_ loop: EventLoop, directory: String, log: NodeLog) {
+        let failure: String = "the members' addresses cannot be stored, so the next start needs a name server"
+        file = BackgroundFile(loop, path: Self.path(in: directory), log: log, failureMessage: failure)
         self.log = log
         stored = Self.restore(from: directory)
     }
 
-    private static func path(in directory: String) -> String { directory + "/addresses" }
+    private nonisolated static func path(in directory: String) -> String { directory + "/addresses" }
 
     /// Gives the stored addresses to this process, and returns them by name. A damaged file only costs lookups.
-    @discardableResult static func restore(from directory: String) -> [String: [String]] {
+    @discardableResult nonisolated static func restore(from directory: String) -> [String: [String]] {
         guard case .checked(let text)? = try? TextFile.readChecksummed(path(in: directory)) else { return [:] }
         var stored: [String: [String]] = [:]
         for words in text.split(separator: "\n").map({ $0.split(separator: " ").map(String.init) }) where words.count > 1 {
@@ -56,9 +57,6 @@ struct AddressBook {
 
     private mutating func store(_ addresses: [String: [String]]) {
         stored = addresses
-        let text: String = addresses.map { "\($0.key) \($0.value.joined(separator: " "))\n" }.sorted().joined()
-        do throws(SystemError) { try TextFile.replaceChecksummed(path, with: text) } catch {
-            log.warning("the members' addresses cannot be stored, so the next start needs a name server", ["error": "\(error)"])
-        }
+        file.replace(with: addresses.map { "\($0.key) \($0.value.joined(separator: " "))\n" }.sorted().joined())
     }
 }

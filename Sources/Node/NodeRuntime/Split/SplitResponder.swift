@@ -6,6 +6,7 @@ import LocalDatabase
 import Master
 import NodeConfig
 import NodeCore
+import NodeLogging
 import PeerProtocol
 import PeerTransport
 
@@ -21,6 +22,8 @@ import PeerTransport
     /// The forced promotion that this node is about to join. Its present side would only acknowledge writes that are then discarded.
     private var prevailing: (id: WriterID, atMs: Int)? { didSet { if prevailing?.id != oldValue?.id { onExclusionChanged() } } }
     private var tenure: Tenure
+    /// The beginning of `tenure` on the wall clock. Nil unless this node is a master that serves.
+    private(set) var servesSinceUnixMs: Int?
     private var refusedClaim: (master: NodeID, atMs: Int)?
     private var droppingClaim: (master: NodeID, atMs: Int)?
 
@@ -38,8 +41,12 @@ import PeerTransport
         if let claim = prevailing, claim.id == context.membership.list.split?.id || EventLoop.nowMs() - claim.atMs > Self.exclusionMsMax {
             prevailing = nil
         }
+        let nowMs: Int = EventLoop.nowMs()
+        let hasServed: Bool = tenure.servedMs(nowMs: nowMs) != nil
+        if !hasServed || party.master == nil { servesSinceUnixMs = nil }
         guard let master = party.master, master.takeover == nil, elections.hasMajorityContact else { return }
-        tenure.served(in: master.epoch, nowMs: EventLoop.nowMs())
+        tenure.served(in: master.epoch, nowMs: nowMs)
+        if servesSinceUnixMs == nil || tenure.servedMs(nowMs: nowMs) == 0 { servesSinceUnixMs = Int(WallClock.unixTimeMs()) }
     }
 
     /// The error for clients' statements while this node knows that its side has been replaced.

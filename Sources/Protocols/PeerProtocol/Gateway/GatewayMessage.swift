@@ -49,6 +49,12 @@ package enum GatewayMessage: Equatable, Sendable {
         package var undonePromotionID: UInt32?
         /// The UUIDs of the removed nodes.
         package var removed: Set<String>
+        /// Whether `promotion` can still lose to a master that it has excluded.
+        package var mayGiveWay: Bool = false
+        /// The time since which the node has served as master without a break, on its own clock.
+        package var servesSinceUnixMs: Int?
+        /// The state of a master whose database cannot work.
+        package var trouble: String?
 
         package init(uuid: String, promotion: Promotion? = nil, undonePromotionID: UInt32? = nil, removed: Set<String> = []) {
             self.uuid = uuid
@@ -97,6 +103,7 @@ package enum GatewayMessage: Equatable, Sendable {
         case .report(let report): ["report", report.instance, report.name, report.version, Self.text(report.slot), "\(report.clientCount)"]
         case .standing(let own):
             ["standing", own.uuid, own.promotion?.text ?? "", Self.text(own.undonePromotionID), own.removed.sorted().joined(separator: " ")]
+                + ["\(own.mayGiveWay)", own.servesSinceUnixMs.map { "\($0)" } ?? "", own.trouble ?? ""]
         case .killed(let request, let outcome): ["killed", "\(request)", outcome.rawValue]
         case .heartbeat(let beat): ["heartbeat", "\(beat.epoch)", "\(beat.knowsMaster)", "\(beat.electionTimeoutMs)", Self.text(beat.slot)]
         case .members(let cluster, let members): ["members", cluster] + members.flatMap { [$0.key, $0.value.description] }
@@ -136,9 +143,13 @@ package enum GatewayMessage: Equatable, Sendable {
         case ("report", 6...):
             let count: Int = Int(UInt32(fields[5]) ?? 0)
             return .report(Report(instance: word(fields[1]), name: word(fields[2]), version: word(fields[3]), slot: slot(4), clientCount: count))
-        case ("standing", 5...):
+        case ("standing", 8...):
             let removed: Set<String> = Set(fields[4].split(separator: " ").map(String.init))
-            return .standing(Standing(uuid: fields[1], promotion: Promotion(text: fields[2]), undonePromotionID: UInt32(fields[3]), removed: removed))
+            var standing: Standing = Standing(
+                uuid: fields[1], promotion: Promotion(text: fields[2]), undonePromotionID: UInt32(fields[3]), removed: removed)
+            (standing.mayGiveWay, standing.servesSinceUnixMs) = (fields[5] == "true", Int(fields[6]))
+            standing.trouble = fields[7].isEmpty ? nil : word(fields[7])
+            return .standing(standing)
         case ("killed", 3...): return Int(fields[1]).map { .killed(request: $0, SessionKill.Outcome(rawValue: fields[2]) ?? .unanswered) }
         case ("heartbeat", 5...):
             guard let epoch = UInt64(fields[1]), let timeoutMs = UInt32(fields[3]) else { return nil }

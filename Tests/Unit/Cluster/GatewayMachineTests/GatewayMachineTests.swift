@@ -69,6 +69,19 @@ import Testing
         #expect(locator.master == nodes[0])
     }
 
+    @Test(arguments: [(true, 99, false), (true, 101, true), (false, 99, true)])
+    func `a forced master is not followed while the master that it will give way to serves`(mayGiveWay: Bool, sinceMs: Int, isFollowed: Bool) {
+        var (forced, excluded) = (standing(1, forcedAt: 100), standing(0))
+        (forced.mayGiveWay, excluded.servesSinceUnixMs) = (mayGiveWay, sinceMs)
+        var locator = MasterLocator()
+        locator.received(beat(2, isMaster: true), excluded, from: nodes[0])
+        locator.received(beat(2, isMaster: true), forced, from: nodes[1])
+        #expect(locator.master == (isFollowed ? nodes[1] : nil))
+        #expect(locator.noMasterReason.contains("db2:7001 was promoted by force while db1:7001 kept serving") != isFollowed)
+        locator.linkEnded(nodes[0], reason: "is unreachable")
+        #expect(locator.master == nodes[1])
+    }
+
     @Test func `a removed node captures no gateway, and a new cluster does`() {
         var locator = restarted(after: beat(2, isMaster: true), standing(2, removed: ["u0"]))
         locator.received(beat(9, isMaster: true), standing(0, forcedAt: 100), from: nodes[0])
@@ -105,7 +118,10 @@ import Testing
     }
 
     @Test func `every message survives its encoding`() {
+        var troubled = standing(1)
+        (troubled.mayGiveWay, troubled.servesSinceUnixMs, troubled.trouble) = (true, 7, "disk-stalled")
         let messages: [GatewayMessage] = [
+            .standing(troubled),
             .report(GatewayMessage.Report(instance: "ab", name: "app1", version: "0.3.0", slot: nil, clientCount: 3)),
             .heartbeat(beat(4, isMaster: true)),
             .members(cluster: "ddb", ["u": nodes[0]]), .defaults(version: "10.11", replay: "all", ["sql_mode": ""]), .killed(request: 1, .foreign),
