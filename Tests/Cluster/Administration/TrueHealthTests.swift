@@ -21,8 +21,32 @@ extension ClusterTier {
                 #expect(run("doctor \(data)").contains("\(path) has another secret"))
                 #expect(!run("config set \(data) log.slowMs 500").contains("restart is needed"))
                 #expect(run("status \(data)").contains("Put the cluster's secret there") && !cluster.master.logText.contains("secret was changed"))
+                for command in ["restart \(data) --rolling --yes", "rotate secret \(data) --yes"] {
+                    #expect(run(command).contains("\(path) has another secret"), "\(command)")
+                }
+                #expect(!cluster.master.logText.contains("stopping") && !run("doctor \(data)").contains("rotation"))
                 store("the-secret-of-this-cluster")
                 try waitUntil("the report ends") { !run("status \(data)").contains("secret") }
+            }
+        }
+
+        @Test func `a gateway names a key file that lacks its key`() throws {
+            try Cluster.withAccounts(slaves: 0, making: []) { cluster in
+                try Machines.run { machines in
+                    let (port, path) = (Ports.next(), cluster.root + "/key")
+                    let fetch =
+                        "umask 077; ddbnode gateway key $(ddbnode token create \(cluster.master.data) --gateway | grep -o 'ddb2:[^ ]*') >\(path)"
+                    try machines.succeed(fetch)
+                    let settings = #"{"role": "gateway", "master": "127.0.0.1:\#(cluster.master.port)", "gateway": {"keyFile": "\#(path)"}}"#
+                    try machines.succeed("echo '\(settings)' >gateway.json")
+                    try machines.start(
+                        "gateway", [],
+                        ["--config", "gateway.json", "--data", path + "s", "--mysql-listen", "127.0.0.1:\(port)", "--http-listen", "off"])
+                    let status = "status \(path)s"
+                    try waitUntil("all is well") { run(status).contains("All is well") }
+                    try machines.succeed(fetch)
+                    #expect(run(status).contains("\(path) lacks the key"))
+                }
             }
         }
 

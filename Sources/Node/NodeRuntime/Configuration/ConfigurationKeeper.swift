@@ -73,17 +73,20 @@ import Telemetry
         }
     }
 
-    /// The reason why the node would not start again, or nil if there is none.
+    /// The reason why the configured secret would cut this node off now, or nil if it would not.
+    var configuredSecretMismatch: String? { (try? resolve(configuration)).flatMap { secretMismatch($0.settings.cluster) } }
+
+    /// The reason why the node would not work again after a restart, or nil if there is none.
     var obstacleToRestart: String? {
         let new: NodeSettings
         do throws(ConfigurationFailure) { new = try resolve(configuration).settings } catch { return error.description }
         let isSameNode: Bool =
             new.cluster.name == context.settings.cluster.name && new.id ?? context.id == context.id && (new.role == .witness) == context.isWitness
-        return isSameNode ? nil : "cluster.name, id or role do not match its data directory"
+        return isSameNode ? secretMismatch(new.cluster) : "cluster.name, id or role do not match its data directory"
     }
 
     /// The reason why the configured secret would cut this node off from the others, or nil if it would not.
-    func secretMismatch(_ new: ClusterSettings) -> String? {
+    private func secretMismatch(_ new: ClusterSettings) -> String? {
         let running: ClusterSettings = context.settings.cluster
         guard running.secret != nil, new.validSecrets.isDisjoint(with: running.validSecrets) else { return nil }
         return "\(new.secretFile ?? "cluster.secret") has another secret than the one with which the node runs"

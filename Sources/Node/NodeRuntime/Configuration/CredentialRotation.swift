@@ -50,6 +50,7 @@ import SystemIO
             throw ReplyError(.badRequest, "its configuration has an error: \(error)")
         }
         guard let configured = cluster.secret, context.hasClusterSecret else { throw ReplyError(.badRequest, "it has no secret to rotate") }
+        if let mismatch = keeper.configuredSecretMismatch { throw ReplyError(.badRequest, "\(mismatch); put the cluster's secret there") }
         guard cluster.formerSecretFile == nil else {
             throw ReplyError(.badRequest, "it is in a rotation by hand; take cluster.formerSecretFile out of its configuration first")
         }

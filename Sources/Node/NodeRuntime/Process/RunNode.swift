@@ -289,7 +289,7 @@ package func runNode(
     func restart() throws(ReplyError) {
         guard !node.context.isStopping else { throw ReplyError(.shuttingDown, "this node is stopping already") }
         if let obstacle = Restart.reasonCannotRestart ?? node.configuration.obstacleToRestart {
-            throw ReplyError(.badRequest, "the node was not restarted, because it would not start again: \(obstacle)")
+            throw ReplyError(.badRequest, "the node was not restarted, because it would not work again: \(obstacle)")
         }
         loop.after(milliseconds: Self.restartDelayMs) { [self] in if !node.context.isStopping { stop("restart", thenStarts: true) } }
     }
