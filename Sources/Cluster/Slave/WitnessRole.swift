@@ -3,6 +3,7 @@ package import ClusterModel
 package import Consensus
 import DataDirectory
 package import EventLoop
+import LocalDatabase
 import NodeCore
 import NodeLogging
 package import Replication
@@ -87,7 +88,7 @@ import SystemIO
 
     package var progressReport: Frame.Ack {
         Frame.Ack(
-            received: .start, applied: .start, state: .voting, heartbeat: link.lastHeartbeatNumber,
+            received: .start, applied: .start, state: context.probe.isDiskStalled ? .diskStalled : .voting, heartbeat: link.lastHeartbeatNumber,
             members: "\(context.membership.configuration.stamp)")
     }
 

@@ -10,7 +10,7 @@ import Telemetry
 /// Makes a node that missed `.pause` or `.resume` agree with its master on whether automatic failover is paused.
 extension Monitor {
     func sendFailoverPause(to id: NodeID) {
-        guard context.directory.state.failoverPausedFor != nil, let member = otherMembers.first(where: { $0.id == id }) else { return }
+        guard monitoredNode.report.isFailoverPaused, let member = otherMembers.first(where: { $0.id == id }) else { return }
         makePeerClient(to: member).sendRequestAndClose(.monitoring(.pause(context.id)), milliseconds: Self.tableTimeoutMs) { _ in }
     }
 

@@ -230,7 +230,9 @@ import Telemetry
             let next =
                 isAutoFailoverActive
                 ? "It hands over to an up-to-date slave whose database works; .nodes shows their states."
-                : "There is no automatic failover: find out what blocks the database, and restart it."
+                : isFailoverPaused
+                    ? "It hands over after ddbnode resume."
+                    : "There is no automatic failover: find out what blocks the database, or stop this node and promote a slave."
             return .problem("This master is unhealthy: \(trouble.explanation). \(next)")
         }
         guard let notReady = supervisor.notReady else { return roles.current.activeRole?.health ?? .problem("Starting.") }

@@ -15,6 +15,7 @@ package import MariaDBConnector
     private var healthCheck: DatabaseHealthCheck
     private var timer: TimerID?
     private var isUp = false
+    private var hasDatabase: Bool = false
     private var isPingAnswered = true
     private var pingSentMs = 0
     private var isCheckingDisk = false
@@ -45,11 +46,18 @@ package import MariaDBConnector
     /// The problem of a running database, or nil if it is healthy or down.
     package var healthProblem: DatabaseHealthCheck.Trouble? { isUp ? healthCheck.currentProblem : nil }
 
+    package var isDiskStalled: Bool { if case .diskStalled? = healthProblem { true } else { false } }
+
     package var unansweredPingMs: Int { isPingAnswered ? 0 : EventLoop.nowMs() - pingSentMs }
 
     /// Sets the database to probe. Nil means that it is down.
-    package func setTarget(_ target: DatabaseTarget?) {
-        isUp = target != nil
+    package func setTarget(_ target: DatabaseTarget?) { restart(isUp: target != nil, target) }
+
+    /// A witness has no database, but cannot vote without its disk.
+    package func watchOnlyDisk() { restart(isUp: true, nil) }
+
+    private func restart(isUp: Bool, _ target: DatabaseTarget?) {
+        (self.isUp, hasDatabase) = (isUp, target != nil)
         isPingAnswered = true
         healthCheck = DatabaseHealthCheck(silentAfterMs: healthCheck.responseTimeoutMs)
         connection.setTarget(target)
@@ -74,7 +82,7 @@ package import MariaDBConnector
     }
 
     private func sendPing() {
-        guard isUp, isPingAnswered else { return }
+        guard hasDatabase, isPingAnswered else { return }
         isPingAnswered = false
         pingSentMs = EventLoop.nowMs()
         connection.query("DO 0") { [weak self] _ in self?.isPingAnswered = true }
@@ -84,7 +92,8 @@ package import MariaDBConnector
     private func checkDiskSpace() {
         guard !isCheckingDisk else { return }
         isCheckingDisk = true
-        let paths = watchedDirectories
+        // A witness stores only a few bytes.
+        let paths = hasDatabase ? watchedDirectories : []
         let files: [DiskProbeFile] = tickCount.isMultiple(of: 2) ? probeFiles : []
         loop.run(on: Self.diskCheckQueue) {
             for file in files { file.write() }
@@ -107,7 +116,7 @@ extension DatabaseHealthCheck.Trouble {
         switch self {
         case .unresponsive(let ms): "the database has not answered for \(ms / 1000) s, although its process is running"
         case .diskFull(let bytes): "the disk of the database is full (\(bytes >> 10) KiB left); free up space on it"
-        case .diskStalled(let ms): "the disk of the database has completed no write for \(ms / 1000) s"
+        case .diskStalled(let ms): "the disk of the data directory has completed no write for \(ms / 1000) s"
         }
     }
 

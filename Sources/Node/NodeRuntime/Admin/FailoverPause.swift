@@ -3,6 +3,7 @@ import AdminService
 import ClusterModel
 import DataDirectory
 import EventLoop
+import LocalDatabase
 import Monitoring
 import NodeCore
 import NodeLogging
@@ -15,6 +16,8 @@ import SystemIO
     private unowned let node: any NodeServices
     /// Nil if the pause began before this process did.
     private var pausedSinceMs: Int?
+    /// Whether failover has resumed, which a stalled disk cannot store yet.
+    private var isResumptionUnstored: Bool = false
 
     init(_ node: any NodeServices) {
         self.node = node
@@ -22,7 +25,7 @@ import SystemIO
 
     private var context: NodeContext { node.context }
 
-    var isPaused: Bool { context.directory.state.failoverPausedFor != nil }
+    var isPaused: Bool { context.directory.state.failoverPausedFor != nil && !isResumptionUnstored }
 
     func setOnAllNodes(_ pauses: Bool, done: @escaping AdminHandler.Done) {
         let leader = node.elections.leader
@@ -38,7 +41,9 @@ import SystemIO
     /// Stores the master that failover is paused for, or nil to resume. Returns false if that fails.
     @discardableResult func store(pausedFor master: NodeID?) -> Bool {
         let wasPaused = isPaused
-        do throws(SystemError) { try context.directory.store(pausedFor: master) } catch {
+        // The write would block the loop, and with it the handover that the operator asks for.
+        isResumptionUnstored = master == nil && context.probe.isDiskStalled
+        do throws(SystemError) { if !isResumptionUnstored { try context.directory.store(pausedFor: master) } } catch {
             context.log.error("the failover pause state can't be stored", ["error": "\(error)"])
             return false
         }
@@ -50,6 +55,8 @@ import SystemIO
         }
         return true
     }
+
+    func databaseRecovered() { if isResumptionUnstored { store(pausedFor: nil) } }
 
     /// Moves an active pause to the new master, because an operator may change the master while failover is paused.
     func masterChanged(to master: NodeID) { if isPaused { store(pausedFor: master) } }

@@ -18,6 +18,7 @@ import SystemIO
 @LoopActor struct NodeInspector {
     private static let diskQueue = DispatchQueue(label: "ddbnode.inspect")
     private static let connectTimeoutMs: Int = 2000
+    private static let diskTimeoutMs: Int = 10_000
 
     let context: NodeContext
     let keeper: ConfigurationKeeper
@@ -62,6 +63,14 @@ import SystemIO
     private func addMachineFacts(to known: Inspection, _ done: @escaping @LoopActor @Sendable (Inspection) -> Void) {
         let directory = context.directory.path
         let programs: MariaDBPrograms = MariaDBPrograms(server: context.settings.database.serverProgramPath)
+        var unanswered: Inspection? = known
+        // The database and the repository would wait for the same disk.
+        let timer: TimerID = context.loop.after(milliseconds: context.probe.isDiskStalled ? 0 : Self.diskTimeoutMs) {
+            guard var facts = unanswered.take() else { return }
+            facts[.error, "disk"] = "it completes no write"
+            finish(facts, done)
+        }
+        guard !context.probe.isDiskStalled else { return }
         context.loop.run(on: Self.diskQueue) {
             var facts = known
             facts[.memoryBytes] = facts[.memoryBytes] ?? MachineResources().memoryBytes
@@ -70,6 +79,8 @@ import SystemIO
             do throws(SystemError) { facts[.fsyncMicroseconds] = try Self.measureSync(in: directory) } catch { facts[.error, "disk"] = "\(error)" }
             return facts
         } done: { facts in
+            guard unanswered.take() != nil else { return }
+            context.loop.cancel(timer)
             context.isWitness ? finish(facts, done) : addBackupFacts(to: facts, done)
         }
     }
@@ -85,8 +96,9 @@ import SystemIO
         facts[.certificateDaysLeft] = context.certificateDaysLeft
         facts[.isDiskLow] = context.probe.diskSpace.map { $0.isLow(freeBytesMin: settings.limits.diskFreeBytesMin) ? 1 : 0 }
         facts[.configurationVersion] = context.clusterConfiguration.version
-        facts[.obstacle, "restart"] = keeper.obstacleToRestart
-        facts[.obstacle, "other-secret"] = (try? keeper.resolve(context.clusterConfiguration)).flatMap { keeper.secretMismatch($0.settings.cluster) }
+        let mismatch: String? = keeper.configuredSecretMismatch
+        facts[.obstacle, "restart"] = mismatch == nil ? keeper.obstacleToRestart : nil
+        facts[.obstacle, "other-secret"] = mismatch
         if let own = try? keeper.resolver.source.load().get().settings.cluster.secret, own.bytes != settings.cluster.secret?.bytes,
             case let copy = CredentialRotation.copyPath(in: context.directory.path), FileIO.exists(copy)
         {

@@ -81,6 +81,10 @@ import SessionRuntime
             return finish(.failure(ReplyError(.notReady, "after \(elapsedMs) ms node \(target.id) was not elected yet; \(advice)")))
         }
         let listed = activeConnectionIDs.filter { $0 != 0 }.sorted().prefix(Self.connectionsListedMax).map { "\($0)" }.joined(separator: ", ")
+        if let trouble = node.context.probe.healthProblem, !activeConnectionIDs.isEmpty {
+            let advice: String = "let failover resume if it is paused, or else stop this node and promote a slave"
+            return finish(.failure(ReplyError(.notReady, "the master was not changed, because \(trouble.explanation); \(advice)")))
+        }
         let reason =
             activeConnectionIDs.isEmpty
             ? "node \(target.id) did not catch up"

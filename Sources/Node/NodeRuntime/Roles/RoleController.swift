@@ -80,6 +80,7 @@ import Telemetry
         let witness = WitnessRole(node, master: context.settings.masterAddress)
         roles.enter(.witness(witness))
         witness.begin()
+        context.probe.watchOnlyDisk()
         database.unblockClients()
     }
 

@@ -92,6 +92,7 @@ import PeerTransport
 
     private func resetAfterRecovery() {
         if lastFailureState != nil { context.log.logAndAudit("the database does its work again") }
+        changes.failoverPause.databaseRecovered()
         lastFailureState = nil
         lastAttemptMs = nil
         hasTriedSwitchover = false
