@@ -3,7 +3,7 @@
 set -euo pipefail
 source "$(dirname "$0")/lib/common.sh"
 source "$root/Tests/Support/ScriptHarness/harness.sh"
-for part in measure servers selects mysql loops writes tls replication failover backlog peers replay gateway archive snapshots node limits; do source "$root/Tests/Benchmarks/Scripts/$part.sh"; done
+for part in measure servers selects mysql loops writes tls replication failover backlog peers replay gateway network archive snapshots node limits; do source "$root/Tests/Benchmarks/Scripts/$part.sh"; done
 
 usage() {
     cat <<TEXT
@@ -17,7 +17,7 @@ usage: scripts/benchmark.sh [--only NAME]... [--quick] [--pairs N] [--seconds N]
   --slaves-in DIR
                 put slaves' data here, on both sides: another disk, or /dev/shm in the place of one, so that slaves don't wait for the master's disk
   --output DIR  where results.md and results.json go (default .build/benchmark)
-  --list        the names of all comparisons
+  --list        the names of all comparisons; those that begin with network need root
 
 The table goes to standard output, what is being done to standard error. Data is in \${TMPDIR:-/tmp}, which should be on a real disk.
 \$DDBNODE names a binary to measure instead of building one, \$LOADGEN one of the load generator.
@@ -52,6 +52,8 @@ comparisons=(
     replay-master compare_replay_master replay-slave compare_replay_slave replay-insert compare_replay_insert
     gateway-point-select-16 compare_gateway_point_select_16 gateway-insert-1 compare_gateway_insert_1 gateway-insert-16 compare_gateway_insert_16
     gateway-read-write-16 compare_gateway_read_write_16 gateway-memory compare_gateway_memory
+    requests-short compare_requests_short requests-persistent compare_requests_persistent
+    network-near compare_network_near network-far compare_network_far
     visible compare_visible
     catch-up compare_catch_up
     start compare_start
@@ -118,6 +120,7 @@ end() {
     trap - EXIT INT TERM
     progress 'stopping'
     stop_all
+    delete_machines
     rm -rf "$work" "$slaves"
     exit $status
 }
@@ -139,10 +142,10 @@ read_arguments "$@"
 packages+=(sysbench python3)
 [ -z "$profile" ] || packages+=(linux-perf)
 for name in $(names); do
-    case $name in mysql-* | half-open) ! chosen "$name" || { packages+=(haproxy); break; } ;; esac
+    case $name in mysql-* | half-open | requests-*) ! chosen "$name" || { packages+=(haproxy); break; } ;; esac
 done
 for name in $(names); do
-    case $name in peers-*) ! chosen "$name" || { packages+=(galera-4 haproxy); break; } ;; esac
+    case $name in peers-* | network-*) ! chosen "$name" || { packages+=(galera-4 haproxy iproute2); break; } ;; esac
 done
 install_packages >&2
 need_swift

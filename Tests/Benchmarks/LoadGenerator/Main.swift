@@ -13,7 +13,7 @@ struct LoadGenerator: ParsableCommand {
             """,
         subcommands: [
             RunCommand.self, IdleCommand.self, ChurnCommand.self, VisibleCommand.self, AwaitCommand.self, StallCommand.self,
-            StatementCommand.self, TransactionCommand.self, FreePortCommand.self, SummarizeCommand.self,
+            StatementCommand.self, TransactionCommand.self, FreePortCommand.self, NetworkCommand.self, SummarizeCommand.self,
         ])
 }
 

@@ -7,6 +7,7 @@ package struct Ring<Element> {
     package init(capacity: Int) { slots = Array(repeating: nil, count: capacity) }
 
     package var isEmpty: Bool { count == 0 }
+    package var oldest: Element? { slots[first] }
 
     /// There must be room: whoever appends knows how much was appended before.
     package mutating func append(_ element: Element) {

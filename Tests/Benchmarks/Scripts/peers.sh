@@ -11,12 +11,12 @@ peer_password() { [[ $1 == *-drivers ]] || echo "${password:?}"; }
 
 # peer_sysbench <side> <workload> <argument>...
 peer_sysbench() {
-    sysbench "oltp_$2" --mysql-host=127.0.0.1 --mysql-port="$(port_of "$1")" --mysql-user=bench --mysql-password="$(peer_password "$1")" \
+    "${on[@]}" sysbench "oltp_$2" --mysql-host=127.0.0.1 --mysql-port="$(port_of "$1")" --mysql-user=bench --mysql-password="$(peer_password "$1")" \
         --mysql-db=sbtest --tables=4 --table-size=$((${rows:?} / 2)) --rand-type=uniform "${@:3}"
 }
 
 ask_port() {
-    mariadb --no-defaults --host=127.0.0.1 --port="$(port_of "$1")" --user=bench --password="$(peer_password "$1")" --batch --skip-column-names -e "$2"
+    "${on[@]}" mariadb --no-defaults --host=127.0.0.1 --port="$(port_of "$1")" --user=bench --password="$(peer_password "$1")" --batch --skip-column-names -e "$2"
 }
 
 # start_stock_server <name> <id> <option>...: a server with MariaDB's own defaults.
@@ -27,8 +27,9 @@ start_stock_server() {
     need_accounts
     choose_port "$name"
     grep -E '^[^-]|^--(no-defaults|datadir|socket|pid-file|tmpdir|init-file|user|character-set-server)' "${work:?}/settings/master" >"$work/settings/stock"
-    harness server "$name" "$work/settings/stock" "$(port_of "$name")" "$id" --innodb-buffer-pool-size=$peer_pool --binlog-format=ROW "$@"
-    await "$name" "$(server_at "$name")" >/dev/null
+    beside "$name" harness server "$name" "$work/settings/stock" "$(port_of "$name")" "$id" --innodb-buffer-pool-size=$peer_pool --binlog-format=ROW \
+        --bind-address="$(host_of "$name")" "$@"
+    await "$name" "socket:$(server_socket "$name")" >/dev/null
 }
 
 start_peer_nodes() {
@@ -54,33 +55,34 @@ start_peer_semisync() {
     done
 }
 
-# start_galera_server <name> <option>...
+# start_galera_server <first server> <name> <option>...
 start_galera_server() {
-    local name ring=''
-    for name in peers-galera peers-galera2 peers-galera3; do
+    local name ring='' host
+    for name in "$1" "${1}2" "${1}3"; do
         choose_port "$name-group"
         choose_port "$name-transfer"
-        ring+=,127.0.0.1:$(port_of "$name-group")
+        ring+=,$(host_of "$name"):$(port_of "$name-group")
     done
-    PATH=$work/bin:$PATH start_stock_server "$1" 1 --wsrep-on=ON --wsrep-provider=/usr/lib/galera/libgalera_smm.so --innodb-autoinc-lock-mode=2 \
+    host=$(host_of "$2")
+    PATH=$work/$1-bin:$PATH start_stock_server "$2" 1 --wsrep-on=ON --wsrep-provider=/usr/lib/galera/libgalera_smm.so --innodb-autoinc-lock-mode=2 \
         --wsrep-slave-threads=2 --wsrep-sst-method=copied --wsrep-cluster-address="gcomm://${ring#,}" \
-        --wsrep-node-address="127.0.0.1:$(port_of "$1-group")" "${@:2}" \
-        --wsrep-provider-options="gmcast.listen_addr=tcp://127.0.0.1:$(port_of "$1-group");ist.recv_addr=127.0.0.1:$(port_of "$1-transfer")"
+        --wsrep-node-address="$host:$(port_of "$2-group")" "${@:3}" \
+        --wsrep-provider-options="gmcast.listen_addr=tcp://$host:$(port_of "$2-group");ist.recv_addr=$host:$(port_of "$2-transfer")"
 }
 
-# The other servers begin as copies of the first, so their state transfer script only has to report that state.
-start_peer_galera() {
+# start_galera <name>: starts NAME, NAME2 and NAME3. The others begin as copies of the first, so their state transfer script only has to report that state.
+start_galera() {
     local name state
-    start_galera_server peers-galera --wsrep-new-cluster
-    stop peers-galera
-    state=$(awk '$1 == "uuid:" { uuid = $2 } $1 == "seqno:" { print uuid ":" $2 }' "$work/peers-galera/data/grastate.dat")
-    mkdir "$work/bin"
+    start_galera_server "$1" "$1" --wsrep-new-cluster
+    stop "$1"
+    state=$(awk '$1 == "uuid:" { uuid = $2 } $1 == "seqno:" { print uuid ":" $2 }' "$work/$1/data/grastate.dat")
+    mkdir "$work/$1-bin"
     printf '#!/bin/sh\ncase "$*" in *donor*) echo "done %s" ;; *) echo "ready 127.0.0.1:1/copied"; sleep 1; echo "%s 0" ;; esac\n' "$state" "$state" \
-        >"$work/bin/wsrep_sst_copied"
-    chmod +x "$work/bin/wsrep_sst_copied"
-    for name in peers-galera2 peers-galera3; do cp -a "$work/peers-galera" "$work/$name"; done
-    start_galera_server peers-galera --wsrep-new-cluster
-    for name in peers-galera2 peers-galera3; do start_galera_server $name; done
+        >"$work/$1-bin/wsrep_sst_copied"
+    chmod +x "$work/$1-bin/wsrep_sst_copied"
+    for name in "${1}2" "${1}3"; do cp -a "$work/$1" "$work/$name"; done
+    start_galera_server "$1" "$1" --wsrep-new-cluster
+    for name in "${1}2" "${1}3"; do start_galera_server "$1" "$name"; done
 }
 
 # Waits until every server of a side has all writes, so that one run's backlog does not slow the next.
@@ -101,7 +103,7 @@ need_peers() {
     ! is_ready peer-clusters || return 0
     progress "starting three nodes, three Galera servers with HAProxy, and three semi-synchronous servers"
     start_peer_nodes
-    start_peer_galera
+    start_galera peers-galera
     start_proxy peers-proxy peers-galera
     start_peer_semisync
     for side in peers-drivers peers-galera peers-semisync; do

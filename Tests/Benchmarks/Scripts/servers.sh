@@ -7,6 +7,25 @@ port_of() { cat "$work/$1.port"; }
 # One that ended and was not yet waited for doesn't run.
 runs() { [ -f "$work/$1.pid" ] && grep -q '^State:.[^ZX]' "/proc/$(pid_of "$1")/status" 2>/dev/null; }
 
+# A process runs on loopback, unless NAME.machine gives it one of the machines of network.sh.
+host_of() { if [ -f "$work/$1.machine" ]; then echo "198.18.0.$(<"$work/$1.machine")"; else echo 127.0.0.1; fi; }
+
+# beside <name> <function> <argument>...: the function starts its programs on the machine of that process.
+beside() {
+    local on=()
+    [ ! -f "$work/$1.machine" ] || on=(ip netns exec "$(machine_name "$(<"$work/$1.machine")")")
+    "${@:2}"
+}
+
+# await_command <name> <command>...: until the command succeeds, or fails with the end of that process's log.
+await_command() {
+    local until=$((SECONDS + 120))
+    until "${@:2}" >/dev/null 2>&1; do
+        [ $SECONDS -lt $until ] || fail "$1 is not ready: $(tail -n 3 "$work/$1.log")"
+        sleep 0.1
+    done
+}
+
 # A port for a name, the same at each start.
 choose_port() { [ -f "$work/$1.port" ] || "$loadgen" free-port >"$work/$1.port"; }
 
@@ -14,7 +33,7 @@ choose_port() { [ -f "$work/$1.port" ] || "$loadgen" free-port >"$work/$1.port";
 await() {
     local name=$1
     shift
-    if ! "$loadgen" await --user bench --password "$password" --seconds 120 --json "$@"; then
+    if ! "${on[@]}" "$loadgen" await --user bench --password "$password" --seconds 120 --json "$@"; then
         tail -n 5 "$work/$name.log" >&2
         fail "$name is not where it should be; its log ends above"
     fi
@@ -246,7 +265,7 @@ defaults
     timeout server 1h
 listen server
     bind 127.0.0.1:$(port_of "$1")
-    server one 127.0.0.1:$(port_of "$2")
+    server one $(host_of "$2"):$(port_of "$2")
 CONFIG
     harness spawn "$1" haproxy -db -f "$work/$1.cfg"
     await "$1" "$(server_at "$1")" >/dev/null
