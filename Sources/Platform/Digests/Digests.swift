@@ -40,7 +40,7 @@ package enum Digests {
 
     /// Decodes Base64, with or without padding. Returns nil for invalid input.
     package static func decodedBase64(_ text: some StringProtocol) -> [UInt8]? {
-        let digits = text.utf8.filter { $0 != UInt8(ascii: "=") }
+        let digits = String(text).utf8.filter { $0 != UInt8(ascii: "=") }
         let filling = (4 - digits.count % 4) % 4
         var bytes = [UInt8](repeating: 0, count: digits.count / 4 * 3 + 3)
         let count = EVP_DecodeBlock(&bytes, digits + [UInt8](repeating: UInt8(ascii: "="), count: filling), Int32(digits.count + filling))

@@ -71,7 +71,8 @@ final class SessionScope {
     var localPins: PinReasons { inPlace(&localState) { $0.pins } }
 
     /// Whether only the database knows how far this session's reads have seen. A slave needs that position to keep its session's reads monotonic.
-    var mustQueryReadPosition: Bool { state.isForwarded && !environment.commitsWaitForQuorum }
+    /// A gateway reads nothing itself.
+    var mustQueryReadPosition: Bool { state.isForwarded && gateway == nil && !environment.commitsWaitForQuorum }
 
     var localState: LocalState {
         _read { yield machine.state.local }

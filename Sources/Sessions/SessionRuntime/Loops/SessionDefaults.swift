@@ -7,6 +7,8 @@ import StatementGate
 /// The initial settings of clients' sessions on the local database. The gate needs them, and new connections are set up with them.
 struct SessionDefaults: Equatable {
     private(set) var sqlMode: String
+    /// It follows from `sqlMode`, and is stored because every login needs it.
+    private(set) var lexicalMode: LexicalMode
     let variableDefaults: ServerVariableDefaults
     let isLoadedFromDatabase: Bool
     /// Whether a driver's session begins with autocommit on. Pooled connections and text protocol sessions always begin with it on.
@@ -31,6 +33,7 @@ struct SessionDefaults: Equatable {
         readVariables = variables.filter { $0.key != "sql_mode" }
         isLoadedFromDatabase = found != nil
         sqlMode = variables.removeValue(forKey: "sql_mode") ?? ""
+        lexicalMode = LexicalMode(sqlMode: sqlMode)
         autocommit = variables.removeValue(forKey: "autocommit") != "OFF"
         collationID = variables.removeValue(forKey: "collation").flatMap { UInt8($0) } ?? 45
         maxAllowedPacketBytes = variables.removeValue(forKey: "max_allowed_packet").flatMap { Int($0) } ?? 0
@@ -67,13 +70,11 @@ struct SessionDefaults: Equatable {
     /// The status flags of a new driver session.
     var statusFlags: ServerStatus { lexicalMode.statusFlags.union(autocommit ? .autocommit : []) }
 
-    var lexicalMode: LexicalMode { LexicalMode(sqlMode: sqlMode) }
-
     /// Returns the new defaults, but keeps the old `sql_mode` if the new one changes how SQL is parsed. Queued statements were classified
     /// under the old mode, so it stays in effect until the database restarts.
     func updated(by new: SessionDefaults) -> SessionDefaults {
         var new = new
-        if new.lexicalMode != lexicalMode { new.sqlMode = sqlMode }
+        if new.lexicalMode != lexicalMode { (new.sqlMode, new.lexicalMode) = (sqlMode, lexicalMode) }
         return new
     }
 
