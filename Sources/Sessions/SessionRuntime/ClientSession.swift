@@ -218,6 +218,7 @@ package final class ClientSession: IterationEndWork {
     package func accept(_ request: ForwardedRequest?) -> ClientRequest? {
         if case .filePart(let part)? = request { received(file: part) }
         if case .interruption? = request { interrupt() }
+        if case .keepAlive? = request, isIdle { statementDriver.keepAlive() }
         if case .authResponse(let response)? = request { gatewayHandshake?.responseReceived(response, sequence: 0) }
         return ClientRequest(request)
     }
@@ -345,6 +346,7 @@ package final class ClientSession: IterationEndWork {
             scope.localState.databaseChanged(to: kept)
             answer([])
         case .validate:
+            statementDriver.keepAlive()
             let isUsable: Bool = !scope.state.isStuck && statementDriver.forwardingExecutor?.isLoginLost != true
             answer(isUsable ? nil : ReplyError(.connectionLost, "this session has lost its state, and cannot go on; connect again"), or: [])
         case .closeCursor(let statement): statementDriver.closeCursor(statement)

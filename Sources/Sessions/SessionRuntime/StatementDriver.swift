@@ -195,12 +195,14 @@ final class StatementDriver {
     private func send(_ reply: SessionMachine.Reply) {
         let replies = scope.replies
         let tls = scope.identity
+        let heldRows: ResultBuffer? = forwardingExecutor?.takeHeldRows()
         switch reply {
         case .alreadyWritten: break
         case .closeConnection: return pipeline?.close() ?? ()
         case .error(let error): replies.failed(error)
         case .ok(let end):
             if environment.role == .slave, let position = end.position { environment.sharedState.sessions.recordAcknowledged(position) }
+            heldRows?.release(to: replies)
             replies.ended(end)
         case .answerFromNode(.lastGTID(let column, let gtid)): replies.writeTable([column], [[gtid?.description ?? ""]])
         case .answerFromNode(.tlsCipher): replies.writeTable(["Variable_name", "Value"], [["Ssl_cipher", tls.negotiatedTLS?.cipher]])
@@ -351,6 +353,12 @@ final class StatementDriver {
         let actions = scope.machine.positionWaitInterrupted()
         // No actions means that the wait belonged to a `.wait` command, which the machine does not track.
         if actions.isEmpty { send(.error(.interrupted)) } else { perform(actions) }
+    }
+
+    /// Restarts the idle timeouts of the connections that hold the session's state. Call this only between statements.
+    func keepAlive() {
+        localExecutor.connection.keepAlive()
+        forwardingExecutor?.keepAlive()
     }
 
     func resumeReply() {

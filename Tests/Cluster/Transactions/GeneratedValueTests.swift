@@ -34,6 +34,25 @@ extension ClusterTier {
             }
         }
 
+        @Test(arguments: [false, true]) func `a write with RETURNING gives the rows of the run that has committed`(isShipped: Bool) throws {
+            let schema = ["CREATE TABLE t (id INT AUTO_INCREMENT PRIMARY KEY, v CHAR(36))"]
+            try Cluster.runWithGateway(schema, Self.slowElections) { cluster, session in
+                nonisolated(unsafe) let driver = try session("INSERT INTO t VALUES ()")
+                try cluster.waitForSlaves()
+                let root = try Driver(socket: cluster.master.data + "/mariadb.sock", user: "root")
+                // The server keeps the commit out of its binlog.
+                if !isShipped { try root.run("SET GLOBAL binlog_commit_wait_count = 100, binlog_commit_wait_usec = 60000000") }
+                for slave in cluster.slaves { try slave.hold() }
+                let insert = Background { try driver.run("INSERT INTO t (v) VALUES (UUID()), (UUID()) RETURNING id, v") }
+                try waitForCommits(1, on: cluster.master)
+                _ = try cluster.master.status("role")
+                cluster.master.kill()
+                for slave in cluster.slaves { slave.signal(SIGCONT) }
+                let rows = try insert.value()
+                #expect(try rows.count == 2 && rows == driver.run("SELECT id, v FROM t WHERE id > 1"))
+            }
+        }
+
         @Test func `a replay keeps its IDs only if no other row has had them`() throws {
             let taken = [
                 "single": "VALUES (NULL)", "several": "VALUES (NULL), (NULL), (NULL)", "returned": "VALUES (), (), () RETURNING id",

@@ -72,6 +72,9 @@ package final class MariaDBConnection: ChannelHandler {
         }
     }
 
+    /// Sends COM_PING, and ignores its reply.
+    package func ping() { send(Command.ping, UnsafeRawBufferPointer(start: nil, count: 0), CollectedRows { _ in }) }
+
     /// Resets the session (COM_RESET_CONNECTION) and reruns the target's setup. The default database does not change.
     package func resetSession(done: @escaping (Result<SmallResult, DatabaseError>) -> Void) {
         resetCount += 1

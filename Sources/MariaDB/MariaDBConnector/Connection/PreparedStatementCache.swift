@@ -95,6 +95,7 @@ enum Command {
     static let quit: UInt8 = 0x01
     static let query: UInt8 = 0x03
     static let fieldList: UInt8 = 0x04
+    static let ping: UInt8 = 0x0e
     static let prepare: UInt8 = 0x16
     static let sendLongData: UInt8 = 0x18
     static let closeStatement: UInt8 = 0x19

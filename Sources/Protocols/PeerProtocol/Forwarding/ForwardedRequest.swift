@@ -35,10 +35,13 @@ package enum ForwardedRequest: Equatable, Sendable {
     case endSession
     /// Begins another session on the connection. The reply is `ForwardedReply.sessionBegan`, or the end of the connection.
     case beginSession
+    /// The client has sent a ping, so its session is not idle. This has no reply.
+    case keepAlive
 
     enum Kind: UInt8 {
         case preparation = 1, execution, fetch, closeCursor, fieldList, loginOptions, login, filePart, interruption, commitID, identity, runOptions
         case query, transactionID, consistency, outcome, relayedLogin, authResponse, database, checkNames, endSession, beginSession
+        case keepAlive
     }
 
     /// Whether a frame that begins with this byte is a statement, which may be answered with an error instead of being read.
@@ -71,6 +74,7 @@ package enum ForwardedRequest: Equatable, Sendable {
         case .interruption: .interruption
         case .endSession: .endSession
         case .beginSession: .beginSession
+        case .keepAlive: .keepAlive
         case .database: .database([UInt8](reader.unreadBytes))
         case .checkNames: .checkNames(Set(reader.unreadBytes.split(separator: 0).map { String(decoding: $0, as: UTF8.self) }))
         case .commitID: TransactionID(reader.remainingText).map { .commitID($0) }
@@ -152,6 +156,7 @@ package enum ForwardedRequest: Equatable, Sendable {
         case .interruption: begin(.interruption)
         case .endSession: begin(.endSession)
         case .beginSession: begin(.beginSession)
+        case .keepAlive: begin(.keepAlive)
         }
     }
 

@@ -35,7 +35,7 @@ extension ForwardedRequest {
         case .transactionID(let id): return Array(".id \(id)\n".utf8)
         case .outcome(let id): return Array(".outcome \(id)\n".utf8)
         case .statement, .loginOptions, .login, .relayedLogin, .authResponse, .identity, .commitID, .closeCursor, .runOptions, .filePart,
-            .interruption, .database, .checkNames, .endSession, .beginSession:
+            .interruption, .database, .checkNames, .endSession, .beginSession, .keepAlive:
             let body: [UInt8] = releasedBody
             return Array(".sql \(body.count)\n".utf8) + body + [UInt8(ascii: "\n")]
         }

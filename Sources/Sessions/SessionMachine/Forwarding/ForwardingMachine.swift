@@ -117,6 +117,9 @@ package struct ForwardingMachine {
     /// Whether the master may be running the client's request.
     package var isRequestInFlight: Bool { connectionPhase == .open && exchange.steps.first?.isReplyRelayed == true }
 
+    /// Whether the request in flight is an autocommit write that can run again, as long as its client has none of its rows.
+    package var mayRepeatWrite: Bool { exchange.options.outcomeID != nil && !exchange.hasRelayedReply && isRequestInFlight }
+
     // MARK: Requests
 
     package mutating func execute(_ execution: Execution, for client: ClientSettings) -> [Action] {

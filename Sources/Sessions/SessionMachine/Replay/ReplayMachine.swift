@@ -157,11 +157,12 @@ package struct ReplayMachine {
             lostAtMs = lostAtMs ?? nowMs
             if hasExecuted, state.stateLoss?.mayHaveRun != false, let statement { lastingWrites.add(statement, state, mode: lexicalMode) }
             guard isRecording, !reply.hasReachedClient else { return giveUp(error) }
-            let classification: Classification? = statement?.classification
             // A transaction that has not written has nothing to commit.
-            let commitsNothing = classification?.transactionVerb == .commit(chain: false) && record?.mayHaveWritten == false
-            let isSafe = isRequestRepeatable || error.isRolledBack || commitsNothing && classification?.statementCount == 1
-            guard isSafe, !state.isForwarded, classification?.rollsBack == false, record?.holdsNamedLocks != true else { return giveUp(error) }
+            let commitsNothing: Bool = record?.mayHaveWritten == false && statement?.onlyCommits(mode: lexicalMode) == true
+            // A ROLLBACK needs the replay only if it begins another transaction with the same characteristics.
+            guard isRequestRepeatable || error.isRolledBack || commitsNothing, !state.isForwarded, let kind = statement?.classification,
+                kind.transactionVerb != .rollback(chain: false), record?.holdsNamedLocks != true
+            else { return giveUp(error) }
             return awaitChange(error, node, nowMs: nowMs)
         }
     }

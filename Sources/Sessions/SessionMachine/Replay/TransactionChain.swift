@@ -1,6 +1,16 @@
 import MySQLProtocol
 import StatementGate
 
+extension Statement {
+    /// Whether the request commits the open transaction, and at most begins another or switches autocommit on.
+    func onlyCommits(mode: LexicalMode) -> Bool {
+        guard classification.statementCount == 1 else { return TransactionText(sql, mode: mode)?.isCommitAndBegin == true }
+        if case .commit? = classification.transactionVerb { return true }
+        // A value in parentheses could call a function.
+        return classification.transactionVerb == .setAutocommit(true) && setsOnlyAutocommit && !sql.contains(UInt8(ascii: "("))
+    }
+}
+
 /// Recognizes a request that ends one transaction and begins the next, such as `COMMIT; BEGIN` or `COMMIT AND CHAIN`.
 ///
 /// The new transaction inherits the characteristics of the former. It equals one from `START TRANSACTION` only if that had none of its own.

@@ -60,7 +60,7 @@ extension ClientRequest {
     private static let invalidRequest: ReplyError = ReplyError(
         .badRequest, "this request is not valid in this version's forwarding protocol; the connection is closed")
 
-    /// Returns nil for a request that belongs to the running statement and is not queued.
+    /// Returns nil for a request that has no reply and is not queued.
     ///
     /// - Parameter forwarded: nil for a malformed request.
     init?(_ forwarded: ForwardedRequest?) {
@@ -78,7 +78,7 @@ extension ClientRequest {
         case .transactionID(let id)?: self = .command(.id(id))
         case .consistency(let level)?: self = .command(.consistency(level))
         case .outcome(let id)?: self = .command(.outcome(id))
-        case .filePart?, .interruption?, .authResponse?: return nil
+        case .filePart?, .interruption?, .authResponse?, .keepAlive?: return nil
         case nil, .endSession?, .beginSession?: self = .fatal(Self.invalidRequest)
         }
     }

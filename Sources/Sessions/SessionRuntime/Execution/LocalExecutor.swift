@@ -156,8 +156,13 @@ final class LocalExecutor: StatementExecutor {
         let isPinned = connection.pinnedConnection != nil
         let wasOthers = !isPinned && leased.residue.lastSessionID != scope.identity.clientNumber
         let hasMoved: Bool = scope.localState.hasRunStatement && !isPinned && (wasOthers || leased.connectionID != connection.lastPooledConnectionID)
+        var mustClear: Bool = false
         if facts.contains(.readsDiagnostics) {
-            guard !hasMoved || EarlierValues(statement.statement.sql, statement.classification, mode: connection.lexicalMode).counts.isEmpty else {
+            let counts: EarlierCounts =
+                hasMoved ? EarlierValues(statement.statement.sql, statement.classification, mode: connection.lexicalMode).counts : []
+            // A cleared connection gives the right answer if the last reply had no conditions.
+            mustClear = counts == .conditions && !scope.replies.hadConditions
+            guard counts.isEmpty || mustClear else {
                 connection.releaseUnusedConnection()
                 return lastRepeatableRead.map { rerunForDiagnostics($0, before: statement) } ?? statement.refuse(.diagnosticsGone)
             }
@@ -165,7 +170,9 @@ final class LocalExecutor: StatementExecutor {
         }
         // A read that ran on a lane can still run again.
         if hasMoved, sharedReads.lastSharedStatement == nil { scope.localState.diagnosticsLost() }
-        guard !isPinned, mayRevealLeftoverState(leased, to: facts, wasOthers: wasOthers) else { return selectDatabaseAndRun(lease, statement) }
+        guard !isPinned, mustClear || mayRevealLeftoverState(leased, to: facts, wasOthers: wasOthers) else {
+            return selectDatabaseAndRun(lease, statement)
+        }
         lease.resetConnection { [self] in if checkSetupResult($0, statement) { selectDatabaseAndRun(lease, statement) } }
     }
 

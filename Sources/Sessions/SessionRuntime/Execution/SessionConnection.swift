@@ -252,6 +252,9 @@ final class SessionConnection {
         pinnedConnection?.query(Statement.autocommitOffSQL) { [weak pinnedConnection] in if case .failure = $0 { pinnedConnection?.close() } }
     }
 
+    /// The server closes a connection that has been idle for a `wait_timeout` that the session has set.
+    func keepAlive() { if lease == nil, let pinnedConnection, pinnedConnection.session.variables["wait_timeout"] != nil { pinnedConnection.ping() } }
+
     func releaseDiagnosticsConnection() { if let connection = diagnosticsConnection.take() { environment.pool.release(connection) } }
 
     /// Leases the connection that holds the last statement's diagnostics, if the statement may still use it.

@@ -21,6 +21,8 @@ final class ForwardingExecutor: StatementExecutor, ForwardedConnectionOwner {
     private var pendingColumns: [ColumnDefinition] = []
     private var columnCount = 0
     private var hasTextRows = true
+    /// The rows of an autocommit write that may have to run again. They outlive its connection, because it may have committed.
+    private var heldRows: ResultBuffer?
 
     /// Whether the current request may commit, so that its reply acknowledges a write.
     private var mayCommit = false
@@ -36,6 +38,7 @@ final class ForwardingExecutor: StatementExecutor, ForwardedConnectionOwner {
     func execute(_ execution: Execution, done: @escaping (ExecutionOutcome) -> Void) {
         if isLoginLost { return done(.rejected(.loginConnectionLost)) }
         self.onOutcome = done
+        heldRows = nil
         hasTextRows = execution.statement.form.isText
         mayCommit = execution.statement.classification.mayCommit
         let hasAccount: Bool = hasLogin
@@ -70,6 +73,8 @@ final class ForwardingExecutor: StatementExecutor, ForwardedConnectionOwner {
         perform(scope.state.forwarding.interruptRequest())
         return onOutcome != nil
     }
+
+    func keepAlive() { if onOutcome == nil, scope.state.forwarding.masterLevel >= .fencedRecovery { connection?.send(.keepAlive) } }
 
     func resumeReply() { connection?.resumeReading() }
     var fileReceiver: (any FileReceiver)? { connection }
@@ -206,22 +211,30 @@ final class ForwardingExecutor: StatementExecutor, ForwardedConnectionOwner {
         case .failed(let error): end = .error(error)
         case .ended(let result): end = result.hasMoreResults ? nil : .result(result)
         case .done(let fields): end = .fields(fields)
-        case .column, .row, .rows, .rowPiece, .prepared, .wantsFile, .progress: end = nil
+        case .column, .row, .rows:
+            end = nil
+            guard scope.state.forwarding.mayRepeatWrite, heldRows?.isFull != true else { break }
+            let buffer: ResultBuffer = heldRows ?? ResultBuffer()
+            heldRows = buffer
+            return relay(part, to: buffer) ? () : protocolViolated()
+        case .rowPiece, .prepared, .wantsFile, .progress: end = nil
         }
         switch scope.state.forwarding.replyPartReceived(end) {
         case .discard: break
         case .protocolViolation: protocolViolated()
         case .relay:
-            guard relayToClient(part) else { return protocolViolated() }
+            takeHeldRows()?.release(to: scope.replies)
+            guard relay(part, to: scope.replies) else { return protocolViolated() }
             if scope.replies.isFull { connection?.pauseReading() }
         }
     }
 
+    func takeHeldRows() -> ResultBuffer? { heldRows.take() }
+
     func connectionEnded(isMalformed: Bool) { if isMalformed { protocolViolated() } else { reportConnectionLoss("the connection to it ended") } }
 
     /// Returns false for a malformed row.
-    private func relayToClient(_ part: ForwardedReply) -> Bool {
-        let replies = scope.replies
+    private func relay(_ part: ForwardedReply, to replies: some ResultSink<ReplyError>) -> Bool {
         switch part {
         case .column(let column, let isLast):
             pendingColumns.append(column)
@@ -242,7 +255,7 @@ final class ForwardingExecutor: StatementExecutor, ForwardedConnectionOwner {
         case .rowPiece(let piece):
             // Work on a copy, because writing to the client may detect a disconnect, which resets `largeRow`.
             var row = largeRow
-            row.relayChunk(piece, into: replies)
+            row.relayChunk(piece, into: scope.replies)
             if connection != nil { largeRow = row }
         case .prepared(let statement): replies.prepared(statement)
         case .wantsFile(let name): replies.wantsFile(name)
@@ -252,7 +265,7 @@ final class ForwardingExecutor: StatementExecutor, ForwardedConnectionOwner {
             if mayCommit, !scope.replies.isMuted, let position = end.position { environment.sharedState.sessions.recordAcknowledged(position) }
             replies.ended(end)
         case .failed(let error): replies.failed(error)
-        case .done(let fields): replies.commandSucceeded(fields)
+        case .done(let fields): scope.replies.commandSucceeded(fields)
         case .sessionState, .announcedResult, .carriedVariables, .authChallenge, .sessionBegan: break
         }
         return true

@@ -10,7 +10,6 @@ final class HeldResults: ReplySink {
     /// Replicates the marks. Its callback receives nil on success, and otherwise the reason.
     typealias Replication = (@escaping (String?) -> Void) -> Void
 
-    private static let batchBytes: Int = 256 << 10
     private static let batchDelayMs: Int = 20
 
     private let client: any ReplySink
@@ -18,8 +17,8 @@ final class HeldResults: ReplySink {
     private let lease: ConnectionLease
     /// Both are nil once the statement has ended.
     private var replicate: Replication?, onFailure: ((String) -> Void)?
-    private var parts: [(any ReplySink) -> Void] = []
-    private var heldBytes: Int = 0
+    /// The results whose marks are being replicated, and those that have arrived since.
+    private var batch: ResultBuffer = ResultBuffer(), later: ResultBuffer = ResultBuffer()
     private var holdsFileRequest: Bool = false
     private var batchTimer: TimerID?
     private var isReplicating: Bool = false
@@ -39,25 +38,18 @@ final class HeldResults: ReplySink {
         loop.cancel(batchTimer.take())
     }
 
-    func releaseAll() { release(count: parts.count, bytes: heldBytes) }
+    func releaseAll() { for part in [batch, later] { part.release(to: client) } }
 
-    private func release(count: Int, bytes: Int) {
-        let batch: ArraySlice<(any ReplySink) -> Void> = parts[..<count]
-        parts.removeFirst(count)
-        heldBytes -= bytes
-        if parts.isEmpty { holdsFileRequest = false }
-        for part in batch { part(client) }
-    }
+    private var isEmpty: Bool { batch.isEmpty && later.isEmpty }
+    private var isBlocked: Bool { batch.isFull || later.isFull || holdsFileRequest }
 
-    private func hold(bytes: Int = 0, _ part: @escaping (any ReplySink) -> Void) {
-        parts.append(part)
-        // Each part also takes memory of its own.
-        heldBytes += bytes + 64
-        if heldBytes >= Self.batchBytes { beginBatch() } else { scheduleBatch() }
+    private func hold(_ store: (ResultBuffer) -> Void) {
+        store(later)
+        if later.isFull { beginBatch() } else { scheduleBatch() }
     }
 
     private func scheduleBatch() {
-        guard batchTimer == nil, !isReplicating, replicate != nil, !parts.isEmpty else { return }
+        guard batchTimer == nil, !isReplicating, replicate != nil, !isEmpty else { return }
         batchTimer = loop.after(milliseconds: Self.batchDelayMs) { [self] in beginBatch() }
     }
 
@@ -65,11 +57,13 @@ final class HeldResults: ReplySink {
         loop.cancel(batchTimer.take())
         guard !isReplicating, lease.isActive, let replicate else { return }
         isReplicating = true
-        replicate { [self, count = parts.count, bytes = heldBytes] problem in
+        if batch.isEmpty { swap(&batch, &later) }
+        replicate { [self] problem in
             isReplicating = false
             guard lease.isActive, let onFailure else { return }
-            if let problem { return heldBytes >= Self.batchBytes || holdsFileRequest ? onFailure(problem) : scheduleBatch() }
-            release(count: count, bytes: bytes)
+            if let problem { return isBlocked ? onFailure(problem) : scheduleBatch() }
+            batch.release(to: client)
+            if isEmpty { holdsFileRequest = false }
             scheduleBatch()
             if lease.isActive, !isFull { lease.connection.resume() }
         }
@@ -78,31 +72,21 @@ final class HeldResults: ReplySink {
     // MARK: ReplySink
 
     func columns(_ columns: [ColumnDefinition]) { hold { $0.columns(columns) } }
+    func row(_ row: borrowing ResultRow) { hold { [payload = row.payload] in $0.row(ResultRow(payload: payload)) } }
+    func piece(_ piece: PayloadChunk) { hold { $0.piece(piece) } }
     func ended(_ end: ResultEnd) { hold { $0.ended(end) } }
     func prepared(_ statement: PreparedStatement) { hold { $0.prepared(statement) } }
     func failed(_ error: ReplyError) { client.failed(error) }
     func commandSucceeded(_ fields: [ReplyField]) { client.commandSucceeded(fields) }
-    func progress(_ report: [UInt8]) { if parts.isEmpty { client.progress(report) } }
-
-    func row(_ row: borrowing ResultRow) {
-        let copy: [UInt8] = Array(row.payload)
-        hold(bytes: copy.count) { client in copy.withUnsafeBytes { client.row(ResultRow(payload: $0)) } }
-    }
-
-    func piece(_ piece: PayloadChunk) {
-        let copy: [UInt8] = Array(piece.bytes)
-        hold(bytes: copy.count) { [length = piece.packetBytes, isFirst = piece.isFirst, isLast = piece.isLast] client in
-            copy.withUnsafeBytes { client.piece(PayloadChunk(bytes: $0, packetBytes: length, isFirst: isFirst, isLast: isLast)) }
-        }
-    }
+    func progress(_ report: [UInt8]) { if isEmpty { client.progress(report) } }
 
     func wantsFile(_ name: [UInt8]) {
-        guard !parts.isEmpty else { return client.wantsFile(name) }
+        guard !isEmpty else { return client.wantsFile(name) }
         holdsFileRequest = true
         hold { $0.wantsFile(name) }
     }
 
-    var isFull: Bool { heldBytes >= Self.batchBytes || client.isFull }
+    var isFull: Bool { batch.isFull || later.isFull || client.isFull }
     var isClientGone: Bool { client.isClientGone }
     var writtenBytes: UInt64 { client.writtenBytes }
 }

@@ -4,6 +4,8 @@ package struct TransactionText {
     package let mayHaveCharacteristics: Bool
     /// Whether the last statement is `BEGIN` or `START TRANSACTION` without options.
     package let endsWithPlainBegin: Bool
+    /// Whether the request has nothing but `COMMIT` and such a statement.
+    package let isCommitAndBegin: Bool
 
     package init?(_ sql: [UInt8], mode: LexicalMode) {
         guard let tokens = TokenBuffer(sql, mode: mode), let semicolon = tokens.indices.last(where: { tokens.isCharacter($0, ";") }) else {
@@ -14,5 +16,6 @@ package struct TransactionText {
         // The server may skip a version comment.
         endsWithPlainBegin =
             [["begin"], ["begin", "work"], ["start", "transaction"]].contains(last) && !mode.isOracleMode && !sql.contains("/*".utf8)
+        isCommitAndBegin = endsWithPlainBegin && [["commit"], ["commit", "work"]].contains(tokens.indices.prefix(upTo: semicolon).map(tokens.word))
     }
 }

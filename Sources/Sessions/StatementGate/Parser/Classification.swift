@@ -190,7 +190,7 @@ package struct Classification: Sendable, Equatable {
     package var isRepeatableRead: Bool {
         let facts: SessionFacts = [
             .readsUserVariable, .readsDiagnostics, .readsLastInsertID, .readsLastSequenceValue, .readsNamedLocks,
-            .setsForStatement, .countsFoundRows, .callsSleepOrBenchmark, .listsVariables, .listsProcesses,
+            .setsForStatement, .countsFoundRows, .callsSleepOrBenchmark, .listsVariables, .listsProcesses, .readsConnectionID,
         ]
         return classes == StatementClasses(.read) && sessionFacts.isSubset(of: facts) && transactionVerb == nil && !hasCompoundStatement
     }
