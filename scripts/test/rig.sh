@@ -20,6 +20,7 @@ The short form:
 
 --long adds:
   applications   WordPress and MediaWiki, while each machine is powered off as the master
+  frameworks     Django, SQLAlchemy and rsyslog through 30 kills, 10 switchovers and a minute without a master; without --long: 3, 1 and 20 s
   percona        the manual's commands for pt-online-schema-change
   firewall       join and doctor find a node port that is closed in one direction
   operations     the package's files, its upgrade and removal, the watchdog, backups, rotations, a new machine and a second site
@@ -41,7 +42,7 @@ TEXT
 misused() { printf 'rig.sh: %s\n\n' "$1" >&2; usage >&2; exit 2; }
 
 short=(sandbox logins names mysqltest drivers replay faults restore)
-long=(sandbox logins names mysqltest drivers replay faults applications percona restore firewall operations upgrade keepalived distance)
+long=(sandbox logins names mysqltest drivers replay faults applications frameworks percona restore firewall operations upgrade keepalived distance)
 form=short suite=bookworm commit='' scenarios=()
 while [ $# -gt 0 ]; do
     case $1 in
@@ -61,6 +62,7 @@ wants() { [[ " ${scenarios[*]} " == *" $1 "* ]]; }
 
 packages+=(python3 git iproute2 systemd-container debootstrap curl)
 if wants applications; then packages+=(php-cli php-mysql php-xml php-mbstring php-intl php-gd php-getid3); fi
+if wants frameworks; then packages+=(python3-dev python3-venv gcc libestr0 libfastjson4); fi
 if wants keepalived; then packages+=(keepalived); fi
 if wants percona; then packages+=(percona-toolkit); fi
 install_packages
@@ -68,6 +70,14 @@ unpacked=$root/.build/compatibility/packages
 if wants applications; then
     [ -e "$unpacked/usr/share/wordpress" ] || unpack_packages "$unpacked" wordpress wordpress-theme-twentytwentythree
     [ -e "$unpacked/usr/share/mediawiki" ] || unpack_packages "$unpacked" mediawiki mediawiki-classes
+fi
+if wants frameworks; then
+    [ -e "$unpacked/usr/sbin/rsyslogd" ] || unpack_packages "$unpacked" rsyslog rsyslog-mysql
+    # compatibility.sh uses the same environment and the same releases.
+    python=$root/.build/compatibility/python
+    [ -x "$python/bin/pip" ] || python3 -m venv "$python"
+    "$python/bin/pip" -q --disable-pip-version-check install --prefer-binary 'SQLAlchemy==2.1.*' 'Django==5.2.*' 'PyMySQL==1.1.*' mysqlclient ||
+        fail "Python's packages can't be installed"
 fi
 export PYTHONPATH=$root/Tests:$root/Tests/Support:$root/Tests/EndToEnd
 if wants faults && [ -z "${CAMPAIGN:-}" ]; then

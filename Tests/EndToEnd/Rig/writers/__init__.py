@@ -1,0 +1,1 @@
+"""The scenario `frameworks` runs these applications, with a Python that has their frameworks."""
