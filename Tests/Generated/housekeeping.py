@@ -34,12 +34,12 @@ PROBE = ("SELECT @@autocommit, @@in_transaction, DATABASE(), CURRENT_USER(), @@t
 # The second write stays only if autocommit is on.
 ENDING = [PROBE, READ, WRITE, "COMMIT", WRITE, "ROLLBACK", PROBE]
 UNKNOWN_OUTCOME, ROLLED_BACK = 1927, 1213
-# These requests commit a transaction that has written, but carry no ID, so their outcome is unknown. Applications.md promises the outcome only
-# for a COMMIT and an autocommit write: "Other statements in flight, such as DDL, get 1927, and may have taken effect."
-UNKNOWN_COMMITS = {(text, state) for text in ("BEGIN", "SET autocommit=1") for state in HAS_WRITTEN}
+# These requests commit a transaction that has written, but carry no ID, so their outcome is unknown. Applications.md lists them.
+UNKNOWN_COMMITS = {(text, state) for text in ("BEGIN", "SET autocommit=1", "COMMIT AND CHAIN") for state in HAS_WRITTEN}
 # Once such a request has been answered, its transaction is not replayed. Applications.md admits neither a consistent snapshot, nor a change of a
-# session variable or of the database within a transaction.
+# session variable or of the database within a transaction, nor a reply that changes, as the server's statistics do.
 NOT_REPLAYED = {
+    *(("COM_STATISTICS", state) for state in HAS_WRITTEN),
     *(("START TRANSACTION WITH CONSISTENT SNAPSHOT", state) for state in IDLE),
     *((text, state) for text in ("SET AUTOCOMMIT = 0", "SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED", "COM_INIT_DB other")
       for state in IMPLICIT)}

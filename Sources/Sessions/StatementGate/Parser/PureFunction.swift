@@ -45,7 +45,7 @@ enum PureFunction {
         + " uncompress uncompressed_length updatexml uuid_short"
     /// The parser tracks the effects of these functions separately.
     private static let separatelyTrackedFunctions =
-        " nextval setval lastval get_lock release_lock release_all_locks load_file found_rows row_count last_insert_id"
+        " connection_id nextval setval lastval get_lock release_lock release_all_locks load_file found_rows row_count last_insert_id"
     private static let jsonFunctions =
         " json_array json_array_append json_compact json_contains json_contains_path json_depth json_detailed json_exists json_extract json_insert"
         + " json_keys json_length json_merge_patch json_object json_query json_quote json_remove json_replace json_search json_set json_type"
