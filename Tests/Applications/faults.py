@@ -104,6 +104,19 @@ def lose_site(sites: Sites, dice: random.Random) -> None:
     return_to_first_site(sites)
 
 
+def promote_by_mistake(sites: Sites, dice: random.Random) -> None:
+    """A slave is forced while its master keeps serving, and the gateways reach both."""
+    master = sites.master()
+    slave = dice.choice(others(sites, master)[:2])
+    sites.separate([slave], others(sites, slave))
+    wait("the slave notices", lambda: not slave.has("health", "All is well"))
+    slave.command("promote", "--force", "--yes")
+    time.sleep(dice.uniform(0.5, 3))
+    sites.heal()
+    wait("it follows again", lambda: slave.has("role", "slave"), 60)
+    slave.command("acknowledge", "--yes")
+
+
 def return_to_first_site(sites: Sites) -> None:
     if (master := sites.master()) is sites.nodes[3]:
         master.command("switchover", "--to", 1, "--yes")
@@ -192,5 +205,5 @@ def clone_directory(sites: Sites, dice: random.Random) -> None:
 
 
 FAULTS: dict[str, Fault] = {fault.__name__.replace("_", "-"): fault for fault in (
-    kill_master, isolate_master, suspend_master, switch_over, reset_links, lose_one_direction, lose_site, change_votes, change_acks, freeze_disk,
-    revert_directory, clone_directory)}
+    kill_master, isolate_master, suspend_master, switch_over, reset_links, lose_one_direction, lose_site, promote_by_mistake, change_votes,
+    change_acks, freeze_disk, revert_directory, clone_directory)}

@@ -15,7 +15,8 @@ package struct Redundancy {
     ///   - copies: the number of nodes that must hold a commit.
     ///   - inSync: the nodes that the witness would vote for, if there is a witness.
     package func failuresTolerated(in configuration: Configuration, copies: Int, inSync: [NodeID]? = nil) -> Int {
-        let voters = reachableNodes.count { configuration.voters.contains($0.id) }
+        // A vote must be stored.
+        let voters = reachableNodes.count { configuration.voters.contains($0.id) && $0.state != .diskStalled }
         let heirs = reachableNodes.count { (inSync ?? configuration.dataVoters).contains($0.id) && $0.state.isReplicating }
         // With a witness, a master can commit without a slave.
         return max(0, min(voters - configuration.majoritySize, heirs + 1 - (configuration.witness == nil ? copies : 1)))

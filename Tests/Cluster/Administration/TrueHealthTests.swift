@@ -50,6 +50,21 @@ extension ClusterTier {
             }
         }
 
+        @Test func `a gateway whose disk hangs follows the master, and says so`() throws {
+            try Cluster.runWithGateway([]) { cluster, gateway in
+                let pid = try #require(gateway.pid)
+                let directory = Processes.shell("readlink /proc/\(pid)/cwd").output.dropLast() + "/ddbnode-data/gateway-\(gateway.port)"
+                let driver = try gateway("SELECT 1")
+                // The next write of the file waits for a reader.
+                try waitUntil("the file is stored") {
+                    access(directory + "/gateway.master", F_OK) == 0 && mkfifo(directory + "/gateway.master.new", 0o600) == 0
+                }
+                try cluster.switchOver(to: cluster.slave(1))
+                try driver.run("CREATE TABLE t (i INT)")
+                try waitUntil("it reports its disk") { run("status \(directory)").contains("completes no write") }
+            }
+        }
+
         @Test func `a gateway without descriptors says so`() throws {
             try Cluster.runWithGateway([]) { _, gateway in
                 let pid = try #require(gateway.pid)

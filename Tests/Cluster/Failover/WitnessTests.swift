@@ -115,6 +115,20 @@ extension ClusterTier {
             }
         }
 
+        @Test func `a witness whose disk hangs is no spare, and doctor names it`() throws {
+            try run(["failover": #"{"mode": "automatic", "electionTimeoutMs": 3000, "databaseTimeoutMs": 2000}"#]) { cluster, witness in
+                witness.kill()
+                // The probe's open waits for a reader.
+                try #require(mkfifo(witness.data + "/disk.probe", 0o600) == 0)
+                try witness.launch()
+                func report(_ command: String) -> String {
+                    Processes.shell("timeout 60 \(Processes.quoted(NodeProcess.binary)) \(command) \(cluster.master.data)").output
+                }
+                try waitUntil("status names it") { report("status").contains(/one more failure(?s).*Node 3 has a disk that completes no write/) }
+                #expect(report("doctor").contains("The disk of node 3 could not be inspected"))
+            }
+        }
+
         @Test func `a reverted witness learns again which nodes are in sync`() throws {
             // The master keeps its role during the restart, because a new one would send a record anyway.
             try run(["failover": #"{"mode": "automatic", "electionTimeoutMs": 3000}"#]) { cluster, witness in
