@@ -16,7 +16,7 @@ need_gateway_cluster() {
 # run_gateway <name> <master>
 run_gateway() {
     local key
-    key=$("$ddbnode" token create "$work/$2" --gateway | grep -o 'ddb2:[^ ]*' | "$ddbnode" gateway key -)
+    key=$("$ddbnode" token create "$work/$2" --gateway | grep -o 'ddb2:[^ ]*' | beside "$1" run_beside "$ddbnode" gateway key -)
     choose_port "$1"
     DDBNODE_GATEWAY_KEY=$key beside "$1" harness spawn "$1" "$ddbnode" --role gateway --master "$(host_of "$2"):$(port_of "$2")" --data "$work/$1" \
         --mysql-listen "127.0.0.1:$(port_of "$1")" --http-listen off

@@ -213,7 +213,7 @@ final class ForwardingExecutor: StatementExecutor, ForwardedConnectionOwner {
         case .done(let fields): end = .fields(fields)
         case .column, .row, .rows:
             end = nil
-            guard scope.state.forwarding.mayRepeatWrite, heldRows?.isFull != true else { break }
+            guard mayCommit, scope.state.forwarding.mayRepeatWrite, heldRows?.isFull != true else { break }
             let buffer: ResultBuffer = heldRows ?? ResultBuffer()
             heldRows = buffer
             return relay(part, to: buffer) ? () : protocolViolated()
