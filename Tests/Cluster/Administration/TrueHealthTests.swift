@@ -15,7 +15,7 @@ extension ClusterTier {
             let path = files.root + "/secret"
             func store(_ secret: String) { Processes.shell("umask 077; echo \(secret) > \(path)") }
             store("the-secret-of-this-cluster")
-            try Cluster.run(slaves: 0, ["cluster": #"{"secretFile": "\#(path)"}"#]) { cluster in
+            try Cluster.run(slaves: 1, ["cluster": #"{"secretFile": "\#(path)"}"#]) { cluster in
                 let data = cluster.master.data
                 store("a-secret-from-long-ago")
                 #expect(run("doctor \(data)").contains("\(path) has another secret"))
@@ -24,7 +24,7 @@ extension ClusterTier {
                 for command in ["restart \(data) --rolling --yes", "rotate secret \(data) --yes"] {
                     #expect(run(command).contains("\(path) has another secret"), "\(command)")
                 }
-                #expect(!cluster.master.logText.contains("stopping") && !run("doctor \(data)").contains("rotation"))
+                #expect(!cluster.nodes.contains { $0.logText.contains("stopping") } && !run("doctor \(data)").contains("rotation"))
                 store("the-secret-of-this-cluster")
                 try waitUntil("the report ends") { !run("status \(data)").contains("secret") }
             }

@@ -1,6 +1,7 @@
 import AdminAPI
 import ClusterConfig
 import ClusterModel
+import Consensus
 import DataDirectory
 import EventLoop
 import NodeConfig
@@ -82,7 +83,9 @@ import Telemetry
         do throws(ConfigurationFailure) { new = try resolve(configuration).settings } catch { return error.description }
         let isSameNode: Bool =
             new.cluster.name == context.settings.cluster.name && new.id ?? context.id == context.id && (new.role == .witness) == context.isWitness
-        return isSameNode ? secretMismatch(new.cluster) : "cluster.name, id or role do not match its data directory"
+        guard isSameNode else { return "cluster.name, id or role do not match its data directory" }
+        // A single node may change its secret by a restart.
+        return context.membership.configuration.members.count > 1 ? secretMismatch(new.cluster) : nil
     }
 
     /// The reason why the configured secret would cut this node off from the others, or nil if it would not.
