@@ -1,5 +1,6 @@
 import ClusterHarness
 import Glibc
+import Synchronization
 import Testing
 
 extension ClusterTier {
@@ -33,6 +34,33 @@ extension ClusterTier {
                 // Autocommit is still off.
                 for session in sessions[1...2] { for sql in ["INSERT INTO u VALUES (4)", "ROLLBACK"] { try session.driver.run(sql) } }
                 #expect(try sessions[0].driver.run("SELECT i FROM u") == ["2"])
+            }
+        }
+
+        @Test func `reads and writes survive a database that dies under its node`() throws {
+            try Cluster.runWithGateway(Self.schema) { cluster, connect in
+                nonisolated(unsafe) let drivers = try (0..<8).map { _ in try connect() }
+                let isOver = Atomic(false), count = Atomic(0)
+                let requests = ["SELECT COUNT(*) FROM u", "SELECT i FROM u WHERE i > 1", "INSERT INTO t VALUES ()", "SET time_zone = '+01:00'"]
+                let clients = (0..<8).map { index in
+                    Background {
+                        for _ in 0..<20_000 where !isOver.load(ordering: .relaxed) {
+                            try drivers[index].run(requests[index % 4])
+                            count.add(1, ordering: .relaxed)
+                        }
+                    }
+                }
+                defer { isOver.store(true, ordering: .relaxed) }
+                for _ in 0..<3 {
+                    let goal = count.load(ordering: .relaxed) + 300
+                    try waitUntil("the clients work") { count.load(ordering: .relaxed) >= goal }
+                    let master = try cluster.waitForLeader()
+                    try #require(Processes.shell("kill -9 $(cat \(master.data)/mariadb/mariadb.pid)").code == 0)
+                    try waitUntil("it follows") { try master.status("role") == "slave" }
+                    try waitUntil("all is well") { cluster.nodes.allSatisfy { $0.health?.hasPrefix("All is well") == true } }
+                }
+                isOver.store(true, ordering: .relaxed)
+                for client in clients { #expect(throws: Never.self) { try client.value(within: 60) } }
             }
         }
 

@@ -1,6 +1,7 @@
 import ClusterModel
 import LocalDatabase
 import MariaDBConnector
+import NodeConfig
 import SessionMachine
 import StatementGate
 
@@ -46,7 +47,9 @@ struct LocalStatement {
 
     /// Like `refuse`, for a statement that has had no effect. If the database is going away, the session waits for the next one instead.
     func refuseOrWait(_ error: ReplyError, _ environment: SessionEnvironment) {
-        if mayBeRerouted, environment.isLosingDatabase { onOutcome(.rejected(error)) } else { refuse(error) }
+        // A database refuses connections before the node learns of its exit.
+        let isGoingAway: Bool = environment.isLosingDatabase || error.code == .node(.databaseDown) && environment.settings.database.mode == .private
+        if mayBeRerouted, isGoingAway { onOutcome(.rejected(error)) } else { refuse(error) }
     }
 
     /// Returns a copy that runs `first` before it reports its outcome.

@@ -19,7 +19,7 @@ final class SharedReads {
     private let scope: SessionScope
     private var runningJob: LaneJob?
     /// The reads of the last job whose lane closed before they ran.
-    private var readsToRetry: [LocalStatement] = []
+    private var readsToRetry: [(read: LocalStatement, error: DatabaseError)] = []
 
     init(_ scope: SessionScope) { self.scope = scope }
 
@@ -108,8 +108,7 @@ final class SharedReads {
             }
             stream.sendFinalEnd(result)
             read.onOutcome(.succeeded())
-        case .failure(let error) where error.lostConnection && !stream.hasSentToClient && environment.mayRetryRead(read.classification, after: error):
-            readsToRetry.append(read)
+        case .failure(let error) where error.lostConnection && !stream.hasSentToClient: readsToRetry.append((read, error))
         case .failure(let error):
             environment.sharedState.recordIfTableDamage(error)
             stream.sendError(error.lostConnection ? .localConnectionLost(error, hadState: false) : error.reply)
@@ -118,13 +117,26 @@ final class SharedReads {
     }
 
     private func retryNextRead() {
-        guard !readsToRetry.isEmpty else { return }
-        let read = readsToRetry.removeFirst()
+        guard let (read, error) = readsToRetry.first else { return }
+        guard !environment.mayRetryRead(read.classification, after: error) else { return retry(readsToRetry.removeFirst().read) }
+        environment.checkWhetherDatabaseIsLost { [self] isLost in
+            guard !readsToRetry.isEmpty else { return }
+            readsToRetry.removeFirst()
+            guard !isLost else { return retry(read) }
+            read.replies.failed(.localConnectionLost(error, hadState: false))
+            read.onOutcome(.failed(nil))
+            retryNextRead()
+        }
+    }
+
+    private func retry(_ read: LocalStatement) {
         var again = LocalStatement(read.statement, replies: read.replies) { [self] outcome in
             read.onOutcome(outcome)
             retryNextRead()
         }
         again.mayRetry = false
+        // A read that waits for the next database would be overtaken by the others of its batch.
+        again.mayBeRerouted = read.mayBeRerouted && readsToRetry.isEmpty
         runOnOwnConnection(again)
     }
 }

@@ -523,17 +523,23 @@ struct StatementRunner {
     }
 
     private func connectionLost(_ statement: LocalStatement, _ error: DatabaseError, _ stream: ReplyStream, _ lease: ConnectionLease) {
-        let pins = scope.localPins
         let isQuery: Bool = statement.statement.form.executesStatement && statement.classification.isPlainRead
-        if statement.mayBeRerouted, environment.isLosingDatabase, !stream.hasSentToClient,
+        guard statement.mayBeRerouted, !stream.hasSentToClient,
             isQuery || statement.statement.form.isPreparation || statement.statement.changesOnlySession,
-            pins.isEmpty || scope.state.canSuspend(executor.connectionFacts)
-        {
-            if pins.isEmpty { connections.discardUnusedConnection() } else { executor.giveUpLeasedConnection() }
+            scope.localPins.isEmpty || scope.state.canSuspend(executor.connectionFacts)
+        else { return retryOrReportLoss(statement, error, stream, lease) }
+        environment.checkWhetherDatabaseIsLost { isLost in
+            guard lease.isActive else { return }
+            guard isLost else { return retryOrReportLoss(statement, error, stream, lease) }
+            if scope.localPins.isEmpty { connections.discardUnusedConnection() } else { executor.giveUpLeasedConnection() }
             // A query can write only through a view that calls a function.
             let mayHaveWritten: Bool = isQuery && error.number != DatabaseError.closed.number && environment.sharedState.sessionViewFlag.mayExist
-            return statement.onOutcome(mayHaveWritten ? .connectionLost : .rejected(.localConnectionLost(error, hadState: false)))
+            statement.onOutcome(mayHaveWritten ? .connectionLost : .rejected(.localConnectionLost(error, hadState: false)))
         }
+    }
+
+    private func retryOrReportLoss(_ statement: LocalStatement, _ error: DatabaseError, _ stream: ReplyStream, _ lease: ConnectionLease) {
+        let pins = scope.localPins
         connections.discardWithSessionState(lease.connection)
         if statement.mayRetry, pins.isEmpty, !stream.hasSentToClient, environment.mayRetryRead(statement.classification, after: error) {
             var again = statement

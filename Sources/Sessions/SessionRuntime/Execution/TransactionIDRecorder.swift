@@ -295,7 +295,10 @@ struct TransactionIDRecorder {
             scope.localState.markTransactionIDBroken(.transactionGone(id))
         }
         connections.discardWithSessionState(connection)
-        statement.refuse(hadState ? .localConnectionLost(error, hadState: true) : error.replyBeforeStatement)
+        guard !hadState, statement.transactionIDPlan?.id.isAutomatic == true else {
+            return statement.refuse(hadState ? .localConnectionLost(error, hadState: true) : error.replyBeforeStatement)
+        }
+        statement.refuseOrWait(error.replyBeforeStatement, scope.environment)
     }
 
     private static func replyError(_ failure: Failure, _ id: TransactionID, isInTransaction: Bool = false) -> ReplyError {

@@ -183,6 +183,12 @@ package final class SessionEnvironment {
         pool.use(new.target, administrator: new.administratorAccount)
     }
 
+    /// Finds out whether a connection has broken because the whole database is going away. The node learns of an exit only later.
+    func checkWhetherDatabaseIsLost(_ done: @escaping (Bool) -> Void) {
+        guard !isLosingDatabase, settings.database.mode == .private else { return done(isLosingDatabase) }
+        administratorConnection.query("DO 0") { done((try? $0.get()) == nil) }
+    }
+
     /// A number that changes whenever a routine may have changed.
     var routineGeneration: Int { sharedState.routineGeneration + conditions.roleChangeCount }
 
