@@ -42,6 +42,7 @@ final class SharedReads {
         }
         let started = LaneJob(reads) { [self, batch] error in
             guard runningJob.take() != nil else { return }
+            guard batch.count > 1 else { return first.refuseOrWait(error.reply, environment) }
             for read in batch { read.refuse(error.reply) }
         }
         runningJob = started
