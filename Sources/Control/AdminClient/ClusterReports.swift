@@ -39,7 +39,7 @@ package struct ClusterReports {
             [health, ""] + StatusScreen.table(["NAME", "VALUE"], rows.filter { $0[0] != "health" }),
             json: .object(
                 rows.map { ($0[0] ?? "", $0[0] == "clients" ? JSONValueTree(inferredFrom: $0[1]) : .text($0[1])) }))
-        return health.hasPrefix("All is well") ? 0 : 3
+        return health.hasPrefix("All is well") ? 0 : reply["serving"] == "yes" ? 1 : 3
     }
 
     package func settings() throws(CommandFailure) {

@@ -45,7 +45,7 @@ extension ClusterTier {
                     let status = "status \(path)s"
                     try waitUntil("all is well") { run(status).contains("All is well") }
                     try machines.succeed(fetch)
-                    #expect(run(status).contains("\(path) lacks the key"))
+                    #expect(run(status).contains("\(path) lacks the key") && machines.shell("ddbnode " + status).code == 1)
                 }
             }
         }

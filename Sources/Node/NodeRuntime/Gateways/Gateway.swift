@@ -87,12 +87,14 @@ import TextFrontEnd
         return facts
     }
 
-    /// Besides a reason not to send clients here, this can be a problem that another gateway would have too, or one of the next start.
-    var healthProblem: String? {
+    /// The last two problems concern only the next start.
+    var healthProblem: String? { servingProblem ?? historyFile.healthProblem ?? keyFileProblem }
+
+    /// Besides a reason not to send clients here, this can be a problem that another gateway would have too.
+    private var servingProblem: String? {
         let trouble: String? = master.flatMap { descriptions[$0]?.standing?.trouble }
         return facts.gatewayProblem ?? clients.sharedState.shortageMessage
             ?? trouble.map { "The master is in the state \($0), so statements may wait or fail: run ddbnode status on a node." }
-            ?? historyFile.healthProblem ?? keyFileProblem
     }
 
     private var keyFileProblem: String? {
@@ -294,6 +296,7 @@ extension Gateway: SessionDelegate, AdminHandler, PeerConnectionHandler {
             StatusField("role", "gateway"), StatusField("cluster", settings.cluster.name), StatusField("master", facts.masterDescription),
             StatusField("key", keys.first?.id ?? "-"), StatusField("version", DDBVersion.text),
             StatusField("clients", max(0, clients.sharedState.slots.clientCount - 1)), StatusField("health", value: .health(health)),
+            StatusField("serving", servingProblem == nil ? "yes" : "no"),
         ]
         done(.success(.status(fields)))
     }
