@@ -164,6 +164,7 @@ import Telemetry
     private func send(_ common: GatewayMessage.Heartbeat, on link: Link, isAdmitting: Bool, nowMs: Int) {
         var heartbeat: GatewayMessage.Heartbeat = common
         if isAdmitting { heartbeat.slot = link.sentHeartbeat?.slot ?? renewLease(of: link) }
+        if heartbeat.slot != nil, link.sentHeartbeat?.slot == nil { node.clients.sharedState.gatewayArrived() }
         let intervalMs: Int = min(MasterLocator.reportIntervalMs, isAdmitting ? common.electionTimeoutMs / Self.heartbeatsPerElectionTimeout : .max)
         if link.sentDescriptionCount != description.count { for message in description.messages { link.channel.send(message) } }
         link.sentDescriptionCount = description.count

@@ -76,6 +76,9 @@ package final class SharedClientState: Sendable {
     /// - Parameter gateway: nil if the master no longer accepts new sessions of the instance.
     package func setAdmission(_ gateway: AdmittedGateway?, of instance: String) { admittedGateways.withLock { $0[instance] = gateway } }
 
+    /// Call this when a gateway first learns that it may open sessions here.
+    package func gatewayArrived() { insertDelay.gatewayArrived(nowMs: EventLoop.nowMs()) }
+
     func admission(of instance: String) -> AdmittedGateway? { admittedGateways.withLock { $0[instance] } }
 
     // MARK: Memory

@@ -22,6 +22,9 @@ final class InsertDelay: Sendable {
         deadlineMs.store(nowMs + Self.totalMs, ordering: .relaxed)
     }
 
+    /// The sessions of a gateway can find the master only after their gateway has.
+    func gatewayArrived(nowMs: Int) { quietAtMs.max(nowMs + Self.afterRequestMs, ordering: .relaxed) }
+
     /// A request of a replay has arrived.
     func requestBegan(nowMs: Int) {
         quietAtMs.max(nowMs + Self.afterRequestMs, ordering: .relaxed)
