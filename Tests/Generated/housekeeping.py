@@ -2,10 +2,12 @@
 
 import contextlib
 import http.client
+import os
 import resource
+import signal
 import struct
 from collections import defaultdict
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from concurrent.futures import Future, ThreadPoolExecutor
 from dataclasses import dataclass, field
 from functools import partial
@@ -109,9 +111,9 @@ class Session:
             self.client.close()
 
 
-def sessions(address: Address) -> list[Session]:
+def sessions(address: Address, moment_count: int) -> list[Session]:
     cases = [(request, state, moment) for request in REQUESTS for state in request.states
-             for moment in (None, *range(4 if request.text in LOGINS else 0 if request.text.startswith(LOCAL_COMMANDS) else 2))]
+             for moment in (None, *range(4 if request.text in LOGINS else 0 if request.text.startswith(LOCAL_COMMANDS) else 2)[:moment_count])]
     return [Session(*case, row, address) for row, case in enumerate(cases)]
 
 
@@ -161,7 +163,7 @@ def announce(event: Event, _: Future[None]) -> None:
     event.set()
 
 
-def interrupt(all_sessions: list[Session], master: Node, wire: Relay) -> int:
+def kill_master(all_sessions: list[Session], master: Node, wire: Relay) -> int:
     """Runs the sessions through one kill of the master, and returns how many of their requests were in flight."""
     with ThreadPoolExecutor(8) as workers, ThreadPoolExecutor(len(all_sessions)) as waiters:
         list(workers.map(Session.begin, all_sessions))
@@ -179,6 +181,31 @@ def interrupt(all_sessions: list[Session], master: Node, wire: Relay) -> int:
             master.power_off()
         finally:
             wire.close()
+        for request in requests:
+            request.result()
+        list(workers.map(Session.end, all_sessions))
+    return count
+
+
+def kill_database(all_sessions: list[Session], master: Node, wire: Relay) -> int:
+    """Like `kill_master`, but only the database dies, after it has been frozen. Its node receives the requests, and survives."""
+    database = int((master.data / "mariadb/mariadb.pid").read_text())
+    with ThreadPoolExecutor(8) as workers, ThreadPoolExecutor(len(all_sessions)) as waiters:
+        list(workers.map(Session.begin, all_sessions))
+        list(workers.map(lambda session: session.run(session.request.text), [session for session in all_sessions if session.moment is None]))
+        requests: list[Future[None]] = []
+        os.kill(database, signal.SIGSTOP)
+        try:
+            for session in (session for session in all_sessions if session.moment is not None):
+                settled = wire.next_request()
+                requests.append(waiters.submit(session.run, session.request.text))
+                requests[-1].add_done_callback(partial(announce, settled))
+                require(settled.wait(PATIENCE_SECONDS), f"{session.request.text} is neither answered nor sent")
+            count = sum(not request.done() for request in requests)
+        finally:
+            # The node itself ends a database that is silent for long.
+            with contextlib.suppress(ProcessLookupError):
+                os.kill(database, signal.SIGKILL)
         for request in requests:
             request.result()
         list(workers.map(Session.end, all_sessions))
@@ -213,35 +240,36 @@ def faults(found: list[Session], expected: list[Session], rows: list[str | None]
             before = f" after {request.before[0][:50]}" if request.before else ""
             moments[f"{request.text[:70]}{before} [{session.state}] from {request.sources}", problem].append(MOMENTS[session.moment])
     for (title, problem), names in moments.items():
-        yield f"  {title}, if {' or '.join(names)}: {problem}"
+        yield f"{title}, if {' or '.join(names)}: {problem}"
 
 
-def check_requests(binary: str) -> tuple[str, list[str]]:
+def check_requests(binary: str, interrupt: Callable[[list[Session], Node, Relay], int], moment_count: int) -> tuple[str, list[str]]:
     with relay() as wire, cluster(SETTINGS | ACCOUNTS | {"pool": {"connectionsMax": 1000}}) as nodes:
         master, gateway = start(binary, nodes, wire)
         with plain_server(nodes.home) as reference, Client(reference) as client, operator(master) as at_master:
             client.rows(f"SET GLOBAL max_allowed_packet = {at_master.value('SELECT @@max_allowed_packet')}")
-            expected = sessions(reference)
+            expected = sessions(reference, moment_count)
             create_schema(client, len(expected))
             for session in expected:
                 session.begin()
                 session.run(session.request.text)
                 session.end()
             expected_rows = stored_rows(client)
-        found = sessions((gateway.host, gateway.mysql_port))
+        found = sessions((gateway.host, gateway.mysql_port), moment_count)
         with operator(master) as client:
             create_schema(client, len(found))
         count = interrupt(found, master, wire)
         with operator(nodes.master()) as client:
             rows = stored_rows(client)
-    return f"{len(found)} sessions, {count} of them with a request in flight", list(faults(found, expected, rows, expected_rows))
+    wrong = [f"  {interrupt.__name__}: {line}" for line in faults(found, expected, rows, expected_rows)]
+    return f"{interrupt.__name__} met {len(found)} sessions, {count} of them with a request in flight", wrong
 
 
 def run(binary: str, _: int) -> str:
     # Each session takes three descriptors of this process, which may exceed the default limit.
     limit = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
     resource.setrlimit(resource.RLIMIT_NOFILE, (limit, limit))
-    parts = [check_requests(binary), commands.check(binary, ACCOUNTS)]
+    parts = [check_requests(binary, kill_master, 4), check_requests(binary, kill_database, 1), commands.check(binary, ACCOUNTS)]
     summary, wrong = "; ".join(text for text, _ in parts), [line for _, lines in parts for line in lines]
     require(not wrong, f"{len(wrong)} cases differ ({summary}):\n" + "\n".join(wrong))
     return summary

@@ -29,7 +29,7 @@ class Relay:
         self.links: set[Link] = set()
         self.lock, self.is_open = threading.Lock(), True
         self.cut_turn: int | None = None
-        self.has_cut = threading.Event()
+        self.has_cut, self.has_request = threading.Event(), threading.Event()
         self.selector = selectors.DefaultSelector()
         self.selector.register(self.listener, selectors.EVENT_READ)
         self.thread = threading.Thread(target=self.serve, daemon=True)
@@ -47,6 +47,12 @@ class Relay:
             for link in self.links:
                 link.turn = -1
             return self.has_cut
+
+    def next_request(self) -> threading.Event:
+        """The event reports that a request has been passed on to the node."""
+        with self.lock:
+            self.has_request = threading.Event()
+            return self.has_request
 
     def close(self) -> None:
         self.is_open = False
@@ -86,6 +92,8 @@ class Relay:
                         self.has_cut.set()
                 if not link.is_cut:
                     destination.sendall(data)
+                    if not is_reply and not link.is_exempt:
+                        self.has_request.set()
                 return
         self.drop(link)
 

@@ -12,6 +12,7 @@ package final class ClientHandshake: LoginRelay {
     package private(set) var salt: [UInt8]?
     private var responseHandler: (([UInt8]?) -> Void)? { didSet { challengeSentMs = responseHandler.map { _ in EventLoop.nowMs() } } }
     package private(set) var challengeSentMs: Int?
+    package private(set) var hasForwardedChallenge: Bool = false
     private var isDisconnected = false
 
     package init(attributes: [UInt8], _ nativeAnswer: NativePasswordResponse?, sequence: UInt8, send: @escaping ([UInt8], UInt8) -> Void) {
@@ -28,6 +29,7 @@ package final class ClientHandshake: LoginRelay {
     package func forwardChallenge(_ question: [UInt8], answer: @escaping ([UInt8]?) -> Void) {
         guard !isDisconnected else { return answer(nil) }
         self.responseHandler = answer
+        hasForwardedChallenge = true
         // Remember the database's salt, because a client hashes its password for COM_CHANGE_USER with the last salt that it received.
         if let asked = question.withUnsafeBytes({ AuthSwitch(payload: $0) }), asked.plugin == Greeting.authPluginName {
             salt = Array(asked.data.prefix(Greeting.saltBytes))

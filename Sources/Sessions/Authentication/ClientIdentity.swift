@@ -47,7 +47,8 @@ package final class ClientIdentity {
     package let host: PeerHost, remoteAddress: String?
     package var authMethod = AuthMethod.account
     /// Nil if the client's statements run as the node's shared client account.
-    package private(set) var account: DatabaseAccount?
+    package private(set) var account: DatabaseAccount? { didSet { hasAccount = account != nil } }
+    package private(set) var hasAccount: Bool = false
     package private(set) var isLoggedIn = false { didSet { if oldValue { anonymousSinceMs = EventLoop.nowMs() } } }
     package private(set) var isLoggingIn = false
     /// The database connection that the login opened. It is kept only if the node cannot log in again by itself, as with ed25519.
@@ -272,8 +273,8 @@ package final class ClientIdentity {
                 if !hasBegun { auditFailedLogin(of: account.user) }
                 peer?.close()
             } done: { [self] result in
-                // A retry needs the password hash, because a response that was relayed to the database is valid for one challenge only.
-                let isRepeatable = completed.passwordHash != nil || node.facts.notReadyError != nil
+                // A client answers only one round of challenges.
+                let isRepeatable = !relay.hasForwardedChallenge || node.facts.notReadyError != nil
                 if case .failure(.databaseDown) = result, isRepeatable, node.facts.hasServedClients, mayWaitForDatabase(until: deadlineMs) {
                     return scheduleRetry { [self] in runChallengeLogin(account, relay, deadlineMs: deadlineMs, done) }
                 }

@@ -162,7 +162,8 @@ package struct SessionMachine {
         let carried = state.adoptCarriedVariables(&context.connection)
         var change = state.adaptToNodeChanges(context.node, &context.connection, before: verdict.statement?.classification ?? Classification())
         if !carried.isEmpty { change.adjustments = carried + change.adjustments }
-        let actions = change.error.map { replyWithError($0) } ?? admitStatement(verdict, context)
+        let endsSession: Bool = state.endsWithDatabase && change.error == .localStateLost
+        let actions = endsSession ? reply(.closeConnection) : change.error.map { replyWithError($0) } ?? admitStatement(verdict, context)
         return change.adjustments.isEmpty ? actions : change.adjustments.map(Action.adjust) + actions
     }
 
@@ -617,7 +618,7 @@ package struct SessionMachine {
             refusal = error.code
             ending = .error(error)
         case .connectionLost:
-            // The forwarding node repeats a query whose connection ends without a reply, and has the next master check that.
+            // The forwarding node knows which requests may be repeated, and has the next master check that.
             if state.isForwarded { return reply(.closeConnection) }
             request.options.isRepetition = true
             if let wait = backOff(context) { return wait }

@@ -407,6 +407,7 @@ package final class ClientSession: IterationEndWork {
     // MARK: Events from the node
 
     func masterChanged() {
+        statementDriver.localExecutor.connection.endWaitIfNoLongerMaster()
         statementDriver.forwardingExecutor?.masterChanged()
         if unansweredRequestCount == 0, statementDriver.replayer.replayIfLost() { unansweredRequestCount = 1 }
         closeIfNamedLocksLost()

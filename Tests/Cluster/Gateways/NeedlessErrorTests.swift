@@ -39,13 +39,16 @@ extension ClusterTier {
 
         @Test func `reads and writes survive a database that dies under its node`() throws {
             try Cluster.runWithGateway(Self.schema) { cluster, connect in
-                nonisolated(unsafe) let drivers = try (0..<8).map { _ in try connect() }
+                nonisolated(unsafe) let drivers = try (0..<12).map { _ in try connect() }
                 let isOver = Atomic(false), count = Atomic(0)
-                let requests = ["SELECT COUNT(*) FROM u", "SELECT i FROM u WHERE i > 1", "INSERT INTO t VALUES ()", "SET time_zone = '+01:00'"]
-                let clients = (0..<8).map { index in
+                let requests = [
+                    ["SELECT COUNT(*) FROM u"], ["SELECT i FROM u WHERE i > 1"], ["INSERT INTO t VALUES ()"], ["SET time_zone = '+01:00'"],
+                    ["SET autocommit = 0", "SELECT 1", "ROLLBACK"], ["START TRANSACTION", "DELETE FROM u", "COMMIT"],
+                ]
+                let clients = (0..<12).map { index in
                     Background {
                         for _ in 0..<20_000 where !isOver.load(ordering: .relaxed) {
-                            try drivers[index].run(requests[index % 4])
+                            for sql in requests[index % 6] { try drivers[index].run(sql) }
                             count.add(1, ordering: .relaxed)
                         }
                     }

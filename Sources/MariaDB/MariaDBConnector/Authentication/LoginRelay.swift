@@ -9,6 +9,7 @@ package protocol LoginRelay: AnyObject {
     var isNodeSystemUser: Bool { get }
     /// The event loop time at which the pending challenge was sent, or nil if no response is pending.
     var challengeSentMs: Int? { get }
+    var hasForwardedChallenge: Bool { get }
     /// Forwards the server's challenge unchanged. `answer` is called once, with nil if the client has disconnected.
     func forwardChallenge(_ question: [UInt8], answer: @escaping ([UInt8]?) -> Void)
 }
@@ -26,7 +27,10 @@ package struct NativePasswordResponse {
     /// Returns the SHA-1 of the password if the response matches one of `hashes`.
     /// - Parameter hashes: the account's password hashes, as stored in its `CREATE USER` statement.
     package func passwordHash(by hashes: [[UInt8]]) -> [UInt8]? {
-        salts.lazy.flatMap { salt in hashes.lazy.compactMap { NativePassword.recoverPasswordSHA1(answer, salt: salt, hash: $0) } }.first
+        for salt in salts {
+            for hash in hashes { if let found = NativePassword.recoverPasswordSHA1(answer, salt: salt, hash: hash) { return found } }
+        }
+        return nil
     }
 }
 

@@ -45,6 +45,21 @@ package struct ForwardingMachine {
         }
     }
 
+    /// The part of a `ReplyEnd` that the machine needs.
+    private enum StepEnd {
+        case result(insertID: UInt64, Position?)
+        case fields([ReplyField])
+        case error(ReplyError)
+
+        init(_ end: ReplyEnd) {
+            switch end {
+            case .result(let result): self = .result(insertID: result.insertID, result.position)
+            case .fields(let fields): self = .fields(fields)
+            case .error(let error): self = .error(error)
+            }
+        }
+    }
+
     private enum ConnectionPhase { case closed, connecting, open }
 
     /// One request of the session, with the steps that precede it.
@@ -62,13 +77,11 @@ package struct ForwardingMachine {
         var endsWithLogin: Bool = false
         var commitID: TransactionID?
         var options = RunOptions()
-        /// The result of an autocommit write, which the master announces before it commits.
-        var announcedResult: ResultEnd?
         var isInterrupted = false
         /// Nil unless the request is the login of a gateway's client. It receives the master's reply.
         var loginFields: [ReplyField]?
         /// The end of the first step's reply, if it has arrived.
-        var replyEnd: ReplyEnd?
+        var replyEnd: StepEnd?
         /// Whether the client has received part of the first step's reply.
         var hasRelayedReply = false
 
@@ -83,10 +96,13 @@ package struct ForwardingMachine {
         /// The master lost its database during a commit whose outcome can be looked up.
         var isCommitInDoubt: Bool { (commitID ?? options.outcomeID) != nil && !options.isRepetition && error?.code == .node(.connectionLost) }
 
+        /// The master has not run the step, because its database is down. It will restart that, or give way to another master.
+        var isDatabaseDown: Bool { !hasRelayedReply && error?.code == .node(.databaseDown) }
+
         /// Whether the reply is an error that the client must not see. After `notMaster` the statement is sent to the next master.
         var hidesError: Bool {
             guard !hasRelayedReply, case .error(let error)? = replyEnd else { return false }
-            return error.code == .node(.notMaster) || isOutcomeIDRefused || isCommitIDRefused || isCommitInDoubt
+            return error.code == .node(.notMaster) || isDatabaseDown || isOutcomeIDRefused || isCommitIDRefused || isCommitInDoubt
         }
     }
 
@@ -95,6 +111,8 @@ package struct ForwardingMachine {
     private var replayProgress = ReplayProgress()
     /// It is not optional, because the compiler copies an optional struct to look into it.
     private var exchange: Exchange = Exchange(steps: [])
+    /// The result of the exchange's autocommit write, which the master announces before it commits.
+    private var announcedResult: ResultEnd?
     package private(set) var isIdle: Bool = true
     /// The session state that was lost with a connection, until `SessionState` records the loss.
     private var unrecordedLostPins: PinReasons = []
@@ -167,7 +185,7 @@ package struct ForwardingMachine {
         return []
     }
 
-    private mutating func beginExchange(_ new: Exchange) -> [Action] {
+    private mutating func beginExchange(_ new: consuming Exchange) -> [Action] {
         exchange = new
         isIdle = false
         guard connectionPhase == .closed else { return sendNextStep() }
@@ -224,6 +242,7 @@ package struct ForwardingMachine {
 
     private mutating func dropExchange() {
         exchange = Exchange(steps: [])
+        announcedResult = nil
         isIdle = true
     }
 
@@ -262,13 +281,13 @@ package struct ForwardingMachine {
         if end == nil, exchange.hasRelayedReply { return .relay }
         guard let step = exchange.steps.first else { return .protocolViolation }
         if case .greeting = step { return .protocolViolation }
-        if let end { exchange.replyEnd = end }
+        if let end { exchange.replyEnd = StepEnd(end) }
         guard step.isReplyRelayed, !exchange.hidesError else { return .discard }
         exchange.hasRelayedReply = true
         return .relay
     }
 
-    package mutating func resultAnnounced(_ result: ResultEnd) { if !isIdle { exchange.announcedResult = result } }
+    package mutating func resultAnnounced(_ result: ResultEnd) { if !isIdle { announcedResult = result } }
 
     /// Before a switchover, the master has turned the session's user variables into settings. No request causes this report.
     package mutating func variablesCarried(_ report: MasterSessionReport) {
@@ -289,6 +308,8 @@ package struct ForwardingMachine {
     package mutating func sessionStateReported(_ report: MasterSessionReport) -> [Action]? {
         guard let step = exchange.steps.first, let end = exchange.replyEnd else { return nil }
         if step.isReplyRelayed, exchange.hidesError, exchange.isCommitInDoubt { return connectionLost(reason: "the master lost its database") }
+        // The report is ignored, because it may lack state that the client still counts on.
+        if exchange.isDatabaseDown { return abandonConnection(reason: "its database is down") }
         if exchange.hidesError, exchange.isOutcomeIDRefused {
             exchange.options.outcomeID = nil
             return sendNextStep()
@@ -316,7 +337,7 @@ package struct ForwardingMachine {
         }
         if step.isReplyRelayed {
             guard exchange.hasRelayedReply else { return abandonConnection(reason: "the node there is no longer master") }
-            if case .result(let result) = end, let position = result.position { session.lastWritePosition = max(session.lastWritePosition, position) }
+            if case .result(_, let position?) = end { session.lastWritePosition = max(session.lastWritePosition, position) }
             return finishExchange(Self.outcome(end))
         }
         exchange.steps.removeFirst()
@@ -332,7 +353,7 @@ package struct ForwardingMachine {
         if case .login = step, case .fields(let fields) = end, exchange.loginFields != nil { exchange.loginFields = fields }
         if case .outcome = step { return finishExchange(Self.outcome(end)) }
         if case .checkNames = step { return finishExchange(Self.outcome(end)) }
-        if case .beginSnapshot(let position) = step, case .result(let result) = end, result.position != position {
+        if case .beginSnapshot(let position) = step, case .result(_, let began) = end, began != position {
             // Another transaction has committed since the client began its snapshot.
             return abandonConnection(reason: "the snapshot cannot move")
         }
@@ -340,9 +361,9 @@ package struct ForwardingMachine {
         return sendNextStep()
     }
 
-    private static func outcome(_ end: ReplyEnd) -> ExecutionOutcome {
+    private static func outcome(_ end: StepEnd) -> ExecutionOutcome {
         switch end {
-        case .result(let result): .succeeded(insertID: result.insertID)
+        case .result(let insertID, _): .succeeded(insertID: insertID)
         case .fields(let fields): .succeeded(fields: fields)
         case .error(let error): .failed(error.code)
         }
@@ -424,7 +445,7 @@ package struct ForwardingMachine {
         unrecordedLostPins = abandonState()
         guard let id = current.commitID ?? current.options.outcomeID else { return [.disconnect] + finishExchange(.connectionLost) }
         session.isAutocommitOff = wasAutocommitOff
-        let write = current.commitID == nil ? LostWrite(result: current.announcedResult, hasReachedClient: current.hasRelayedReply) : nil
+        let write = current.commitID == nil ? LostWrite(result: announcedResult, hasReachedClient: current.hasRelayedReply) : nil
         return [.disconnect] + finishExchange(.commitInDoubt(id, lostOtherState: lostOtherState, autocommit: write))
     }
 

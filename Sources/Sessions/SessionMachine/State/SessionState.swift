@@ -126,6 +126,9 @@ package struct SessionState {
     /// On a slave: whether all of the session's statements go to the master now.
     package var runsOnMaster: Bool { isBoundToMaster || forwarding.session.isPinnedToMaster }
 
+    /// Whether the loss of the database ends this session without a reply. The forwarding node then recovers as from the loss of this node.
+    package var endsWithDatabase: Bool { isForwarded && isDriverClient }
+
     /// The access mode that the client chose with SET SESSION TRANSACTION.
     package var isReadOnly: Bool { forwarding.session.settings.isReadOnly }
 

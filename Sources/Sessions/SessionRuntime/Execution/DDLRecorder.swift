@@ -18,9 +18,9 @@ struct DDLRecorder {
     let environment: SessionEnvironment
 
     /// Whether `record` has anything to do.
-    func isNeeded(for statement: LocalStatement, in session: LocalState) -> Bool {
+    func isNeeded(for statement: LocalStatement, mayHaveRoutineState: Bool) -> Bool {
         // A routine may have prepared another text under the name of an EXECUTE.
-        let hidingFacts: SessionFacts = session.mayHaveRoutineState ? [.callsRoutine, .executesPrepared] : .callsRoutine
+        let hidingFacts: SessionFacts = mayHaveRoutineState ? [.callsRoutine, .executesPrepared] : .callsRoutine
         let kind: Classification = statement.classification
         return (!kind.classes.isDisjoint(with: Self.definingClasses) || !kind.sessionFacts.isDisjoint(with: hidingFacts))
             && !statement.isCheckedForDDL && statement.statement.form.executesStatement && environment.sharedState.pendingDDL != nil

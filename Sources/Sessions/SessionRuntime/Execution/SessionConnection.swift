@@ -22,6 +22,7 @@ final class SessionConnection {
     var hasDeferredDatabase: Bool = false
     private let scope: SessionScope
     private var poolTicket: PoolTicket?
+    private var roleChangeCountAtTicket: Int = 0
     /// The lexical mode and overrides of a suspended session, kept until its settings are replayed.
     private var suspendedSettingEffects: (mode: LexicalMode, shape: SessionOverrides)?
     private var modeCache = LexicalModeCache()
@@ -91,7 +92,15 @@ final class SessionConnection {
             case .failure(let error): statement.refuseOrWait(error.reply, environment)
             }
         }
-        if !isAnswered { self.poolTicket = ticket }
+        if !isAnswered { (poolTicket, roleChangeCountAtTicket) = (ticket, environment.conditions.roleChangeCount) }
+    }
+
+    /// A statement that was routed to the master must not wait for that node's database to return as a slave's. It is routed again.
+    func endWaitIfNoLongerMaster() {
+        guard let poolTicket, environment.conditions.roleChangeCount != roleChangeCountAtTicket, environment.conditions.notReadyError != nil else {
+            return
+        }
+        environment.pool.failWaitingRequest(poolTicket)
     }
 
     /// Ends the lease without pinning, releasing or closing its connection.

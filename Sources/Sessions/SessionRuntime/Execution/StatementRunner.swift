@@ -40,7 +40,8 @@ struct StatementRunner {
         }
         guard environment.role == .master else { return prepareBinlogAndExecute(statement, lease) }
         if let text = statement.classification.dynamicText { return resolveDynamicSQL(text, statement, lease) }
-        if case let recorder = DDLRecorder(environment: environment), recorder.isNeeded(for: statement, in: scope.localState) {
+        let recorder: DDLRecorder = DDLRecorder(environment: environment)
+        if recorder.isNeeded(for: statement, mayHaveRoutineState: inPlace(&scope.localState) { $0.mayHaveRoutineState }) {
             return recorder.record(statement, lease, mode: connections.lexicalMode) { result in
                 do throws(ReplyError) { run(try result.get(), lease) } catch { refuse(statement, error) }
             }
@@ -474,11 +475,12 @@ struct StatementRunner {
         }
         releasePins(after: statement, stream, lease, succeeded: true)
         if facts.contains(.setsReadWriteMode) { connections.makeReadOnlyOnSlave(connection) }
-        // ROW_COUNT() after a write is rare, and the direct path after a transaction is optional.
+        // ROW_COUNT() after a write is rare, and the direct path is optional.
         let mayBeAsked =
             result.warningCount > 0 || !facts.isDisjoint(with: [.readsDiagnostics, .countsFoundRows])
             || statement.classification.isWrite && connections.mayRetainConnection
-            || scope.state.isDriverClient && statement.classification.endsTransaction && connections.mayRetainForDirectPath
+            || scope.state.isDriverClient && (statement.classification.endsTransaction || statement.statement.isPlain)
+                && connections.mayRetainForDirectPath
         connections.pinOrReleaseConnection(retainingDiagnostics: mayBeAsked)
         statement.onOutcome(.succeeded())
     }
@@ -524,13 +526,20 @@ struct StatementRunner {
 
     private func connectionLost(_ statement: LocalStatement, _ error: DatabaseError, _ stream: ReplyStream, _ lease: ConnectionLease) {
         let isQuery: Bool = statement.statement.form.executesStatement && statement.classification.isPlainRead
-        guard statement.mayBeRerouted, !stream.hasSentToClient,
-            isQuery || statement.statement.form.isPreparation || statement.statement.changesOnlySession,
-            scope.localPins.isEmpty || scope.state.canSuspend(executor.connectionFacts)
-        else { return retryOrReportLoss(statement, error, stream, lease) }
+        let mayWait: Bool =
+            (isQuery || statement.statement.form.isPreparation || statement.statement.changesOnlySession)
+            && (scope.localPins.isEmpty || scope.state.canSuspend(executor.connectionFacts))
+        let endsSession: Bool = scope.state.endsWithDatabase && !(error == .closed && mayRunAgain(statement, after: error))
+        guard statement.mayBeRerouted, !stream.hasSentToClient, mayWait || endsSession else {
+            return retryOrReportLoss(statement, error, stream, lease)
+        }
         environment.checkWhetherDatabaseIsLost { isLost in
             guard lease.isActive else { return }
             guard isLost else { return retryOrReportLoss(statement, error, stream, lease) }
+            guard mayWait else {
+                connections.discardWithSessionState(lease.connection)
+                return statement.onOutcome(.connectionLost)
+            }
             if scope.localPins.isEmpty { connections.discardUnusedConnection() } else { executor.giveUpLeasedConnection() }
             // A query can write only through a view that calls a function.
             let mayHaveWritten: Bool = isQuery && error.number != DatabaseError.closed.number && environment.sharedState.sessionViewFlag.mayExist
@@ -538,10 +547,15 @@ struct StatementRunner {
         }
     }
 
+    private func mayRunAgain(_ statement: LocalStatement, after error: DatabaseError) -> Bool {
+        statement.mayRetry && scope.localPins.isEmpty && environment.mayRetryRead(statement.classification, after: error)
+    }
+
     private func retryOrReportLoss(_ statement: LocalStatement, _ error: DatabaseError, _ stream: ReplyStream, _ lease: ConnectionLease) {
         let pins = scope.localPins
+        let runsAgain: Bool = !stream.hasSentToClient && mayRunAgain(statement, after: error)
         connections.discardWithSessionState(lease.connection)
-        if statement.mayRetry, pins.isEmpty, !stream.hasSentToClient, environment.mayRetryRead(statement.classification, after: error) {
+        if runsAgain {
             var again = statement
             again.mayRetry = false
             again.hasPassedFailoverChecks = false

@@ -52,5 +52,23 @@ import Testing
         #expect(names(machine.connectionLost(reason: "test")) == ["disconnect", "in doubt"])
     }
 
+    @Test func `a transaction is lost if the master answers that its database is down, whatever state it reports`() {
+        for level in [ForwardingLevel.current, .runOptions] {
+            var (machine, _) = committing(at: level)
+            #expect(machine.replyPartReceived(.error(ReplyError(.databaseDown, "test"))) == .discard)
+            let actions = machine.sessionStateReported(MasterSessionReport(pins: [], lexicalMode: .standard))
+            #expect(names(actions) == ["disconnect", "\(ForwardingMachine.Action.finish(.stateLost))"])
+        }
+    }
+
+    @Test func `a login that meets the master without its database may be tried again`() {
+        var machine = ForwardingMachine()
+        _ = machine.logIn(LoginOptions(), database: nil)
+        _ = machine.connected()
+        _ = machine.greetingAccepted(level: .current)
+        let retry = ForwardingMachine.Action.finish(.masterUnreachable("its database is down"))
+        #expect(answer(&machine, .error(ReplyError(.databaseDown, "test"))) == ["disconnect", "\(retry)"])
+    }
+
     @Test func `a master of the previous release gets the ID first`() { #expect(committing(at: .runOptions).1 == ["ID"]) }
 }
