@@ -8,34 +8,69 @@ package struct DatabaseAccount: Hashable, Sendable {
     /// must match another account, such as `root@'%'`. No resolver names this address `localhost`.
     package static let localRootHost: String = "127.0.0.2"
 
-    package let user: String
-    /// Empty if only the password's hash is known.
-    package let password: String
-    /// The SHA-1 of the password, which suffices to log in to a `mysql_native_password` account. Stored only in memory.
-    package var passwordHash: [UInt8]? { wipedPasswordHash?.bytes }
-    private var wipedPasswordHash: WipedBytes?
-    /// The client's address, for accounts that are restricted by host. Nil for a client on this machine.
-    package var clientHost: String?
+    private struct Credentials: Equatable {
+        let user: String
+        var password: String
+        var passwordHash: WipedBytes?
+        var clientHost: String?
+        var negotiatedTLS: NegotiatedTLS?
+    }
+
+    /// The pool copies, hashes and compares an account several times for each statement. The reference makes that cheap.
+    private final class Shared: Sendable {
+        let credentials: Credentials
+        let hash: Int
+
+        init(_ credentials: Credentials) {
+            var hasher: Hasher = Hasher()
+            hasher.combine(credentials.user)
+            hasher.combine(credentials.clientHost)
+            self.credentials = credentials
+            hash = hasher.finalize()
+        }
+    }
+
+    private var shared: Shared
     package internal(set) var options: LoginOptions
+
+    private var credentials: Credentials {
+        get { shared.credentials }
+        set { if newValue != shared.credentials { shared = Shared(newValue) } }
+    }
+
+    package var user: String { shared.credentials.user }
+    /// Empty if only the password's hash is known.
+    package var password: String { shared.credentials.password }
+    /// The SHA-1 of the password, which suffices to log in to a `mysql_native_password` account. Stored only in memory.
+    package var passwordHash: [UInt8]? { shared.credentials.passwordHash?.bytes }
+
+    /// The client's address, for accounts that are restricted by host. Nil for a client on this machine.
+    package var clientHost: String? {
+        get { shared.credentials.clientHost }
+        set { credentials.clientHost = newValue }
+    }
+
     /// The TLS parameters that the client negotiated with the node, which the node repeats to the server. Nil unless the account requires TLS.
-    package var negotiatedTLS: NegotiatedTLS?
+    package var negotiatedTLS: NegotiatedTLS? {
+        get { shared.credentials.negotiatedTLS }
+        set { credentials.negotiatedTLS = newValue }
+    }
 
     package init(user: String, password: String, host: String? = nil, options: LoginOptions = LoginOptions()) {
-        self.user = user
-        self.password = password
-        self.clientHost = host
+        shared = Shared(Credentials(user: user, password: password, clientHost: host))
         self.options = options
     }
 
     package init(user: String, passwordHash: [UInt8], host: String?, options: LoginOptions = LoginOptions()) {
-        self.init(user: user, password: "", host: host, options: options)
-        wipedPasswordHash = WipedBytes(passwordHash)
+        shared = Shared(Credentials(user: user, password: "", passwordHash: WipedBytes(passwordHash), clientHost: host))
+        self.options = options
     }
 
     /// Returns a copy that logs in with the given hash.
     package func with(passwordHash: [UInt8]) -> DatabaseAccount {
-        var account = DatabaseAccount(user: user, passwordHash: passwordHash, host: clientHost, options: options)
-        account.negotiatedTLS = negotiatedTLS
+        var account = self
+        account.shared = Shared(
+            Credentials(user: user, password: "", passwordHash: WipedBytes(passwordHash), clientHost: clientHost, negotiatedTLS: negotiatedTLS))
         return account
     }
 
@@ -46,7 +81,13 @@ package struct DatabaseAccount: Hashable, Sendable {
     }
 
     /// The key under which the pool counts this account's connections.
-    var withoutLoginOptions: DatabaseAccount { options.isAllDefaults ? self : with(LoginOptions()) }
+    var withoutLoginOptions: DatabaseAccount { with(LoginOptions()) }
+
+    package static func == (one: DatabaseAccount, other: DatabaseAccount) -> Bool {
+        (one.shared === other.shared || one.shared.credentials == other.shared.credentials) && one.options == other.options
+    }
+
+    package func hash(into hasher: inout Hasher) { hasher.combine(shared.hash) }
 }
 
 /// The address of a MariaDB server.

@@ -31,10 +31,14 @@ package enum Digests {
         return digest
     }
 
+    // OpenSSL otherwise looks up the algorithm at each call, which costs several times as much as a short digest.
+    private nonisolated(unsafe) static let sha1Algorithm: OpaquePointer? = EVP_MD_fetch(nil, "SHA1", nil)
+    private nonisolated(unsafe) static let sha256Algorithm: OpaquePointer? = EVP_MD_fetch(nil, "SHA256", nil)
+
     /// SHA-256, 32 bytes.
     package static func sha256(_ message: [UInt8]) -> [UInt8] {
         var digest = [UInt8](repeating: 0, count: Int(SHA256_DIGEST_LENGTH))
-        SHA256(message, message.count, &digest)
+        EVP_Digest(message, message.count, &digest, nil, sha256Algorithm ?? EVP_sha256(), nil)
         return digest
     }
 
@@ -62,7 +66,7 @@ package enum Digests {
     /// SHA-1, 20 bytes. Used only for `mysql_native_password`.
     package static func sha1(_ message: [UInt8]) -> [UInt8] {
         var digest = [UInt8](repeating: 0, count: 20)
-        SHA1(message, message.count, &digest)
+        EVP_Digest(message, message.count, &digest, nil, sha1Algorithm ?? EVP_sha1(), nil)
         return digest
     }
 

@@ -92,6 +92,9 @@ package final class Listener: DescriptorWatcher {
             }
             var on: Int32 = 1
             setsockopt(descriptor, SOL_SOCKET, SO_REUSEADDR, &on, socklen_t(MemoryLayout<Int32>.size))
+            // Accepted sockets inherit these options.
+            setsockopt(descriptor, Int32(IPPROTO_TCP), TCP_NODELAY, &on, socklen_t(MemoryLayout<Int32>.size))
+            KeepAlive.forIncoming.set(on: descriptor)
             if address.withPointer({ Glibc.bind(descriptor, $0, $1) }) == 0, listen(descriptor, backlog) == 0 { return descriptor }
             failure = SystemError("bind")
             Glibc.close(descriptor)
@@ -114,9 +117,6 @@ package final class Listener: DescriptorWatcher {
             guard watchID != nil else { return }
             let socket = ddb_accept(descriptor)
             if socket >= 0 {
-                var on: Int32 = 1
-                setsockopt(socket, Int32(IPPROTO_TCP), TCP_NODELAY, &on, socklen_t(MemoryLayout<Int32>.size))
-                KeepAlive.forIncoming.set(on: socket)
                 onAccept(socket)
             } else if errno == EMFILE || errno == ENFILE || errno == ENOMEM || errno == ENOBUFS {
                 return rejectConnection(SystemError("accept"))

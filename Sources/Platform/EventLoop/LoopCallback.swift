@@ -36,6 +36,25 @@ package final class LoopPromise<Value: Sendable>: Sendable {
     }
 }
 
+/// Lets any thread send values to one handler on a loop, which receives them in order.
+package final class LoopMailbox<Value: Sendable>: Sendable {
+    private final class Box: Sendable {
+        let values: Mutex<[Value]> = Mutex([])
+    }
+
+    private let box: Box = Box()
+    private let callback: LoopCallback
+
+    package init(_ loop: EventLoop, receive: @escaping (Value) -> Void) {
+        callback = loop.makeCallback { [box] in for value in box.values.withLock({ exchange(&$0, with: []) }) { receive(value) } }
+    }
+
+    package func send(_ value: Value) {
+        box.values.withLock { $0.append(value) }
+        callback.call()
+    }
+}
+
 extension EventLoop {
     /// Returns a handle that runs `body` on this loop each time it is called.
     package func makeCallback(_ body: @escaping () -> Void) -> LoopCallback { LoopCallback(inbox, registerCallback(body)) }

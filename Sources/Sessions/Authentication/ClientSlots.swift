@@ -7,17 +7,24 @@ package final class ClientSlots: Sendable {
     package struct AnonymousClient: Sendable {
         let clientNumber: UInt64
         let host: PeerHost
-        /// Asks this client to disconnect, so that a new client can have its slot.
-        package let evictForNewClient: LoopCallback
-        /// Asks this client to disconnect, because its address has too many connections that have not logged in.
-        let evictForHostLimit: LoopCallback
+        private let evictions: LoopMailbox<Eviction>
 
-        package init(session: UInt64, host: PeerHost, evictForNewClient: LoopCallback, evictForHostLimit: LoopCallback) {
+        package init(session: UInt64, host: PeerHost, evictions: LoopMailbox<Eviction>) {
             self.clientNumber = session
             self.host = host
-            self.evictForNewClient = evictForNewClient
-            self.evictForHostLimit = evictForHostLimit
+            self.evictions = evictions
         }
+
+        package func evictForNewClient() { evictions.send(.forNewClient(clientNumber)) }
+        func evictForHostLimit() { evictions.send(.forHostLimit(clientNumber)) }
+    }
+
+    /// A request to disconnect the client with this number.
+    package enum Eviction: Sendable {
+        /// A new client needs its slot.
+        case forNewClient(UInt64)
+        /// Its address has too many connections that have not logged in.
+        case forHostLimit(UInt64)
     }
 
     private struct State {
@@ -67,7 +74,7 @@ package final class ClientSlots: Sendable {
             guard anonymous.host.hasIPAddress, state.anonymousCountByHost[anonymous.host, default: 0] > anonymousPerHostMax else { return nil }
             return state.removeFirst { $0.host == anonymous.host }
         }
-        evicted?.evictForHostLimit.call()
+        evicted?.evictForHostLimit()
     }
 
     /// Puts a client back on the list of eviction candidates, after it was chosen for eviction but stayed connected.

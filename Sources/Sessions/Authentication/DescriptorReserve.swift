@@ -6,11 +6,16 @@ package import SystemIO
 ///
 /// The kernel allocates the lowest free number. Clients never keep one of the highest numbers, so those remain available to the node.
 package enum DescriptorReserve {
-    package static var reservedCount: Int { min(256, processLimit / 4) }
+    package static var reservedCount: Int { reservedCount(of: processLimit) }
+
+    private static func reservedCount(of limit: Int) -> Int { min(256, limit / 4) }
 
     private static var processLimit: Int { Int(clamping: max(0, ddb_descriptor_limit())) }
 
-    package static func isReserved(_ descriptor: Int32) -> Bool { Int(descriptor) >= processLimit - reservedCount }
+    package static func isReserved(_ descriptor: Int32) -> Bool {
+        let limit: Int = processLimit
+        return Int(descriptor) >= limit - reservedCount(of: limit)
+    }
 
     /// Returns the descriptor unchanged if it is not reserved. Otherwise closes it and throws EMFILE.
     package static func requireUnreserved(_ descriptor: Int32) throws(SystemError) -> Int32 {

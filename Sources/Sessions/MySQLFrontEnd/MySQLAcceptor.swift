@@ -19,16 +19,16 @@ package struct MySQLAcceptor {
     package init(_ service: ClientService) { self.service = service }
 
     package func accepted(_ descriptor: Int32, onMasterPort: Bool = false) {
-        guard service.environment.node.gateway != nil else { return serve(descriptor, onMasterPort: onMasterPort) }
-        serveOnceAdmitted(descriptor, untilMs: EventLoop.nowMs() + service.environment.settings.failover.clientWaitForMasterMs)
+        guard service.environment.isGateway else { return serve(descriptor, onMasterPort: onMasterPort) }
+        serveOnceAdmitted(descriptor, untilMs: EventLoop.nowMs() + service.environment.masterWaitMs)
     }
 
     /// A gateway learns the values of the greeting from its first master.
     private func serveOnceAdmitted(_ descriptor: Int32, untilMs deadlineMs: Int) {
-        let node: NodeFacts = service.environment.node
-        guard node.gateway?.slot == nil, !node.isStopping, !DescriptorReserve.isReserved(descriptor) else {
+        guard !service.environment.hasGatewaySlot, !service.environment.isStopping, !DescriptorReserve.isReserved(descriptor) else {
             return serve(descriptor, onMasterPort: true)
         }
+        let node: NodeFacts = service.environment.node
         guard node.hasServedClients, EventLoop.nowMs() < deadlineMs, service.hasRoomToWait else {
             return rejectConnection(Channel(service.environment.loop, descriptor), .noMasterForLogin(node.noMasterReason))
         }
@@ -41,7 +41,7 @@ package struct MySQLAcceptor {
 
     private func serve(_ descriptor: Int32, onMasterPort: Bool) {
         let channel = Channel(service.environment.loop, descriptor)
-        if service.environment.node.isStopping { return rejectConnection(channel, .shuttingDown) }
+        if service.environment.isStopping { return rejectConnection(channel, .shuttingDown) }
         let isReserved = DescriptorReserve.isReserved(descriptor)
         guard service.hasFreeSlot, !isReserved else {
             service.evictAnonymousClient()

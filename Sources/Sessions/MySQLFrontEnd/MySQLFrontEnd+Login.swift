@@ -67,7 +67,7 @@ extension MySQLFrontEnd {
         do throws(ReplyError) { options = try loginOptions(response.capabilities, collationID: UInt16(response.collation)) } catch {
             return refuse(error, sequence: sequence &+ 1)
         }
-        guard service.environment.settings.authentication == .accounts else {
+        guard service.environment.hasAccounts else {
             guard response.authResponse.isEmpty else { return refuse(.unexpectedPassword, sequence: sequence &+ 1) }
             state = .serving
             return queueSessionSetup(response.capabilities, options, database: response.database, sequence: sequence &+ 1)
@@ -85,7 +85,7 @@ extension MySQLFrontEnd {
         done: @escaping (ReplyError?, UInt8) -> Void
     ) {
         let handshake = ClientHandshake(attributes: attributes, answer, sequence: sequence) { [unowned self] in replies.send($0, sequence: $1) }
-        handshake.isNodeSystemUser = LocalSocket.isSameUser(channel.descriptor)
+        handshake.isNodeSystemUser = !service.environment.isGateway && LocalSocket.isSameUser(channel.descriptor)
         state = .loggingIn(handshake)
         let finish: (ReplyError?) -> Void = { [self] error in
             guard channel.isOpen else { return }
@@ -94,7 +94,7 @@ extension MySQLFrontEnd {
             done(error, handshake.nextSequence)
             session.received(isInStep: false)
         }
-        guard service.environment.node.gateway != nil else { return session.logIn(user: user, options, handshake, done: finish) }
+        guard service.environment.isGateway else { return session.logIn(user: user, options, handshake, done: finish) }
         session.logInAtMaster(user: user, options, database: entersWithLogin(database) ? database : nil, saltSeed: saltSeed, handshake) {
             [self] result in
             do throws(ReplyError) { mastersCertificateProof = try result.get() } catch { return finish(error) }
@@ -104,7 +104,7 @@ extension MySQLFrontEnd {
 
     /// A gateway saves a round trip. A name that is not ASCII is in the client's character set, and needs a statement.
     private func entersWithLogin(_ database: [UInt8]?) -> Bool {
-        service.environment.node.gateway != nil && database?.allSatisfy { $0 < 0x80 } == true
+        service.environment.isGateway && database?.allSatisfy { $0 < 0x80 } == true
     }
 
     private func nativeAnswer(_ answer: [UInt8], _ plugin: [UInt8]?) -> NativePasswordResponse? {
@@ -151,7 +151,7 @@ extension MySQLFrontEnd {
             return enqueue(.malformed(error))
         }
         closeStatements()
-        guard service.environment.settings.authentication == .accounts else {
+        guard service.environment.hasAccounts else {
             guard change.authResponse.isEmpty else { return enqueue(.fatal(.unexpectedPassword)) }
             enqueue(.command(.reset), .noReply)
             return queueSessionSetup(replies.capabilities, options, database: change.database, sequence: 1)

@@ -56,7 +56,7 @@ final class MySQLFrontEnd: ChannelHandler, FrontEnd {
         packetReader = PacketReader(payloadBytesMax: service.environment.packetBytesMax)
         saltSeed = try Digests.randomBytes(Greeting.saltBytes)
         salts = [LoginProofs.salt(fromSeed: saltSeed)]
-        channel.highWaterBytes = service.environment.settings.limits.outputBufferBytes
+        channel.highWaterBytes = service.environment.outputBufferBytes
         channel.outputBudget = service.environment.sharedState.outputBudget
     }
 

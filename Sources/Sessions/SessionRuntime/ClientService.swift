@@ -24,6 +24,12 @@ package final class ClientService {
     /// On a gateway: the number of connections that wait for its first master, and have no session yet.
     package var waitingConnectionCount: Int = 0
     let idleFrontEnds: IdleFrontEnds
+    private lazy var evictions: LoopMailbox<ClientSlots.Eviction> = LoopMailbox(environment.loop) { [weak self] in
+        switch $0 {
+        case .forNewClient(let number): self?.evictForNewClient(number)
+        case .forHostLimit(let number): self?.evictForHostLimit(number)
+        }
+    }
     private var isReclaimScheduled = false
     private var onAllSessionsEnded: (() -> Void)?
 
@@ -86,16 +92,12 @@ package final class ClientService {
     }
 
     /// Disconnects the client that has been connected longest without logging in, on whichever loop it is.
-    package func evictAnonymousClient() { slots.takeOldestAnonymous()?.evictForNewClient.call() }
+    package func evictAnonymousClient() { slots.takeOldestAnonymous()?.evictForNewClient() }
 
     private var anonymousPerHostMax: Int { limits.connectionsMax / Self.anonymousPerHostDivisor }
 
     private func makeAnonymousEntry(_ session: ClientSession) -> ClientSlots.AnonymousClient {
-        let number = session.identity.clientNumber
-        let loop = environment.loop
-        return ClientSlots.AnonymousClient(
-            session: number, host: session.identity.host, evictForNewClient: loop.makeCallback { [weak self] in self?.evictForNewClient(number) },
-            evictForHostLimit: loop.makeCallback { [weak self] in self?.evictForHostLimit(number) })
+        ClientSlots.AnonymousClient(session: session.identity.clientNumber, host: session.identity.host, evictions: evictions)
     }
 
     private func evictForNewClient(_ number: UInt64) {

@@ -123,7 +123,7 @@ struct SessionGate {
         var options = GateOptions(
             multiStatements: environment.settings.session.allowsMultiStatements,
             files: environment.role == .master ? environment.settings.session.allowsFileAccess : scope.state.isBoundToMaster,
-            sharesAccount: scope.identity.account == nil, values: environment.defaults.variableDefaults)
+            sharesAccount: !scope.identity.hasAccount, values: environment.defaults.variableDefaults)
         options.isInSystemDatabase = scope.localState.database == SystemTables.databaseName
         return options
     }

@@ -285,7 +285,7 @@ package final class ConnectionPool {
 
     /// Serves as many waiters as possible, and returns the slot requests of the remaining ones.
     private func serveWaiters() -> [PoolSlotAllocator.SlotRequest] {
-        guard let target, !isClosed else { return [] }
+        guard !queue.isEmpty || !pendingLogins.isEmpty, let target, !isClosed else { return [] }
         // An attempt can fail synchronously and start the backoff.
         while !reconnectBackoff.isRetryScheduled {
             // Probe an unreachable database with a single attempt instead of one per waiter.

@@ -79,7 +79,7 @@ final class LocalExecutor: StatementExecutor {
             scope.state.isDriverClient && statement.statement.isPlain && statement.statement.classification.isWrite && readyConnection != nil
         if !keepsConnection, !statement.classification.sessionFacts.contains(.readsDiagnostics) { connection.releaseDiagnosticsConnection() }
         // The node has no privileged accounts in an external database. Pending settings must first be replayed on the session's own connection.
-        if scope.identity.account == nil, scope.localState.settingsToReplay == nil, environment.settings.database.mode == .private {
+        if !scope.identity.hasAccount, scope.localState.settingsToReplay == nil, environment.settings.database.mode == .private {
             if privilegedConnections == nil, statement.classification.adminScope != nil {
                 privilegedConnections = PrivilegedConnections(scope, connection, self)
             }
@@ -102,7 +102,9 @@ final class LocalExecutor: StatementExecutor {
             connection.hasReadDiagnostics = true
             if let last = sharedReads.lastSharedStatement { return rerunForDiagnostics(last, before: statement) }
         }
-        if !connection.hasReadDiagnostics, sharedReads.runOnLaneIfSuitable(statement, login: connection.loginAccount) { return }
+        // A connection that the session can keep is cheaper than a lane, because its next statements take the direct path.
+        let mayKeepConnection: Bool = scope.state.isDriverClient && connection.mayRetainForDirectPath
+        if !mayKeepConnection, !connection.hasReadDiagnostics, sharedReads.runOnLaneIfSuitable(statement, login: connection.loginAccount) { return }
         if statement.statement.form.executesStatement { giveUpSharedRead() }
         // A USE can start from a connection in any database.
         let database = scope.localState.database ?? (statement.statement.onlyChangesDatabase && scope.localState.settingsToReplay == nil ? [] : nil)

@@ -15,6 +15,7 @@ final class ForwardedFrontEnd: ChannelHandler, FrontEnd, IterationEndWork {
     private let channel: Channel
     private let service: ClientService
     private let origin: ForwardingOrigin
+    let host: PeerHost, remoteAddress: String?
     /// Nil between two sessions.
     private var session: ClientSession?
     private var replies: ForwardedReplies
@@ -28,6 +29,7 @@ final class ForwardedFrontEnd: ChannelHandler, FrontEnd, IterationEndWork {
     init(_ channel: Channel, from origin: ForwardingOrigin, _ service: ClientService, _ session: ClientSession, _ replies: ForwardedReplies) {
         self.channel = channel
         self.origin = origin
+        (host, remoteAddress) = (session.identity.host, session.identity.remoteAddress)
         self.service = service
         self.session = session
         self.replies = replies
@@ -158,8 +160,6 @@ final class ForwardedFrontEnd: ChannelHandler, FrontEnd, IterationEndWork {
 
     func pauseReading() { channel.pauseReading() }
     func resumeReading() { channel.resumeReading() }
-    var host: PeerHost { channel.host }
-    var remoteAddress: String? { channel.remoteAddress }
     var transport: (any Transport)? { channel.transport }
     var repliesUnreadSinceMs: Int? { channel.outputStalledSinceMs }
     func closeWhenSent() { channel.closeWhenSent() }

@@ -67,7 +67,7 @@ final class ForwardingExecutor: StatementExecutor, ForwardedConnectionOwner {
     }
 
     var isLoginLost: Bool { connection == nil && scope.gatewayLogin?.isRepeatable == false }
-    private var hasLogin: Bool { scope.gatewayLogin != nil || scope.identity.account != nil }
+    private var hasLogin: Bool { scope.gatewayLogin != nil || scope.identity.hasAccount }
 
     func interrupt() -> Bool {
         perform(scope.state.forwarding.interruptRequest())

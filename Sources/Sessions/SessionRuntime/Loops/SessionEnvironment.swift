@@ -118,6 +118,13 @@ package final class SessionEnvironment {
 
     package var node: NodeFacts { _read { yield nodeView.facts } }
     package var settings: NodeSettings { _read { yield nodeView.facts.settings } }
+    // Another module would copy all facts or settings to read one of these.
+    package var isGateway: Bool { conditions.isGateway }
+    package var hasGatewaySlot: Bool { node.gateway?.slot != nil }
+    package var isStopping: Bool { conditions.isStopping }
+    package var hasAccounts: Bool { settings.authentication == .accounts }
+    package var outputBufferBytes: Int { settings.limits.outputBufferBytes }
+    package var masterWaitMs: Int { conditions.masterWaitMs }
     var role: Role { conditions.role }
     var appliedPosition: AppliedPosition { sharedState.appliedPosition }
     var outcomes: OutcomeRegistry { sharedState.outcomes }

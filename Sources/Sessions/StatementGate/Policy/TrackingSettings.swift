@@ -38,7 +38,9 @@ package struct TrackingSettings: Sendable, Equatable {
 
     /// Returns nil if the text sets no tracking variable for its session.
     package init?(_ sql: [UInt8], mode: LexicalMode) {
-        guard sql.first(where: { $0 > 0x20 }).map(lowercased) == UInt8(ascii: "s"), sql.count > Self.variablePrefix.count else { return nil }
+        guard let start = sql.firstIndex(where: { $0 > 0x20 }), sql.count - start > Self.variablePrefix.count,
+            lowercased(sql[start]) == UInt8(ascii: "s"), lowercased(sql[start + 2]) == UInt8(ascii: "t")
+        else { return nil }
         self.rewrittenSQL = []
         guard (try? sql.withUnsafeBytes { (text) throws(ClassificationError.Reason) in try parseAndRewrite(text, mode) }) ?? false else { return nil }
     }

@@ -45,6 +45,22 @@ struct ConnectTests {
         try await onLoop { _ in door.close() }
     }
 
+    @Test func `an accepted socket sends without delay, and probes a silent peer`() async throws {
+        let door = Door()
+        let descriptor = try await dial("127.0.0.1", try await onLoop { try door.open($0, host: "127.0.0.1") }).get()
+        try await until("the accepted socket") { door.accepted.count == 1 }
+        let accepted = await door.accepted[0], tcp = Int32(IPPROTO_TCP)
+        let options = [(tcp, TCP_NODELAY), (SOL_SOCKET, SO_KEEPALIVE), (tcp, TCP_KEEPIDLE), (tcp, TCP_KEEPINTVL), (tcp, TCP_KEEPCNT)]
+        let values = options.map { level, name in
+            var value: Int32 = -1, size = socklen_t(MemoryLayout<Int32>.size)
+            getsockopt(accepted, level, name, &value, &size)
+            return value
+        }
+        #expect(values == [1, 1, 60, 5, 3])
+        close(descriptor)
+        try await onLoop { _ in door.close() }
+    }
+
     @Test func `a closed port refuses`() async throws {
         let taken = try plainListener(backlog: 1)
         close(taken.descriptor)
