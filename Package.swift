@@ -34,6 +34,17 @@ let unoptimized: Set = [
     "TableChecksums",
 ]
 
+/// Release builds are optimized by the counts that `scripts/profile.sh` has recorded. A function that has changed since then goes without.
+let profileGuided: [String] = {
+    #if compiler(>=6.3)
+        // The compiler's driver accepts these options, but does not pass them on.
+        guard Context.environment["DDBNODE_RECORD_PROFILE"] != "1" else { return ["-Xfrontend", "-ir-profile-generate"] }
+        return ["-Xfrontend", "-ir-profile-use=\(Context.packageDirectory)/scripts/release.profdata", "-Xllvm", "-no-pgo-warn-mismatch"]
+    #else
+        return []
+    #endif
+}()
+
 let packages = [
     "ArgumentParser": "swift-argument-parser", "DequeModule": "swift-collections", "HeapModule": "swift-collections", "Logging": "swift-log",
 ]
@@ -47,7 +58,8 @@ func name(_ path: String) -> String { String(path.reversed().prefix { $0 != "/" 
 func module(
     _ path: String, _ imports: [String], settings: [SwiftSetting] = settings, resources: [Resource]? = nil, plugins: [Target.PluginUsage]? = nil
 ) -> Target {
-    let settings = settings + (unoptimized.contains(name(path)) ? [.unsafeFlags(["-Onone"], .when(configuration: .release))] : [])
+    let optimization: [String] = unoptimized.contains(name(path)) ? ["-Onone"] : path.hasPrefix("Sources/") ? profileGuided : []
+    let settings = settings + [.unsafeFlags(optimization, .when(configuration: .release))]
     return .target(name: name(path), dependencies: dependencies(imports), path: path, resources: resources, swiftSettings: settings, plugins: plugins)
 }
 
