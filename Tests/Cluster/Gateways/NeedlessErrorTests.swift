@@ -67,6 +67,37 @@ extension ClusterTier {
             }
         }
 
+        @Test func `a COMMIT that arrives between the database's death and the node's reaction succeeds`() throws {
+            try Cluster.runWithGateway(Self.schema) { cluster, connect in
+                let commits = try (0..<20).map { try connect("BEGIN", "INSERT INTO u VALUES (\($0))") }
+                try #require(Processes.shell("kill -9 $(cat \(cluster.master.data)/mariadb/mariadb.pid)").code == 0)
+                let replies = commits.map { session in
+                    nonisolated(unsafe) let driver = session
+                    // The commits are spread over the time that the node needs.
+                    usleep(5000)
+                    return Background { try driver.run("COMMIT") }
+                }
+                for reply in replies { #expect(throws: Never.self) { try reply.value(within: 60) } }
+                #expect(try connect().run("SELECT COUNT(*) FROM u") == ["20"])
+            }
+        }
+
+        @Test func `a ROLLBACK succeeds after a single master has restarted its database`() throws {
+            try Cluster.run(slaves: 0) { cluster in
+                try Machines.run { machines in
+                    let connect = GatewaySessions(port: Ports.next())
+                    try Driver(cluster.master).run("CREATE DATABASE d")
+                    try machines.startGateway(port: connect.port, through: cluster.master, waitMs: 30_000)
+                    try connect(Self.schema[1])
+                    let driver = try connect("SET autocommit = 0", "INSERT INTO u VALUES (1)")
+                    try #require(Processes.shell("kill -9 $(cat \(cluster.master.data)/mariadb/mariadb.pid)").code == 0)
+                    try waitUntil("it serves again") { cluster.master.logText.contains("serving again") }
+                    try driver.run("ROLLBACK")
+                    #expect(try driver.run("SELECT @@autocommit, COUNT(*) FROM u") == ["0|0"])
+                }
+            }
+        }
+
         @Test func `a chain of transactions moves with a switchover, unless it may have inherited characteristics`() throws {
             try Cluster.runWithGateway(Self.schema) { cluster, connect in
                 let links = ["COMMIT;BEGIN", "DO 1; COMMIT; START TRANSACTION;", "COMMIT AND CHAIN", "BEGIN"]

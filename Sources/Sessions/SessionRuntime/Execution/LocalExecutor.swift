@@ -253,6 +253,11 @@ final class LocalExecutor: StatementExecutor {
     // MARK: Other requests
 
     func storeCommitID(_ id: TransactionID, done: @escaping (ReplyError?) -> Void) {
+        // The COMMIT would otherwise follow without an ID, and nothing could then show that it has not run.
+        if let pinned = connection.pinnedConnection, connection.lease == nil, !pinned.isOpen {
+            connection.discardWithSessionState(pinned)
+            return done(.localConnectionLost(.closed, hadState: true))
+        }
         guard let pinned = connection.pinnedConnection, connection.lease == nil, pinned.inTransaction, pinned.transaction == nil,
             scope.state.acceptsCommitID
         else { return done(ReplyError(.badRequest, "no transaction is open here that could get an id")) }

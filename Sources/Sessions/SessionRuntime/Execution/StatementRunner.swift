@@ -535,7 +535,9 @@ struct StatementRunner {
         }
         environment.checkWhetherDatabaseIsLost { isLost in
             guard lease.isActive else { return }
-            guard isLost else { return retryOrReportLoss(statement, error, stream, lease) }
+            // The database may have restarted since it closed the connection. A ROLLBACK has then got what it asks for.
+            let isRollback: Bool = error == .closed && statement.classification.transactionVerb == .rollback(chain: false)
+            guard isLost || isRollback else { return retryOrReportLoss(statement, error, stream, lease) }
             guard mayWait else {
                 connections.discardWithSessionState(lease.connection)
                 return statement.onOutcome(.connectionLost)
