@@ -146,9 +146,9 @@ let product: [Target] = [
         "Sources/Control/ConsistencyCheck",
         [
             "AdminAPI", "ClusterModel", "Consensus", "DataDirectory", "Digests", "EventLoop", "LocalDatabase", "MariaDBConnector", "NodeConfig",
-            "NodeCore", "NodeLogging", "PeerProtocol", "PeerTransport", "Replication", "SystemIO", "TableChecksums", "Telemetry",
+            "NodeCore", "NodeLogging", "PeerProtocol", "PeerTransport", "Replication", "SchemaCatalog", "SystemIO", "TableChecksums", "Telemetry",
         ]),
-    pure("Sources/Control/TableChecksums", ["ClusterModel"]),
+    pure("Sources/Control/TableChecksums", ["ClusterModel", "SchemaCatalog"]),
     pure("Sources/Control/Telemetry", ["ClusterModel", "Consensus", "TextProtocol"]),
 
     module(
@@ -168,7 +168,7 @@ let product: [Target] = [
         [
             "AdminAPI", "AdminService", "Authentication", "BinlogFormat", "CSystem", "ClusterModel", "Consensus", "DequeModule", "Digests",
             "EventLoop", "LocalDatabase", "MariaDBConnector", "MySQLProtocol", "NodeConfig", "NodeCore", "NodeLogging", "PeerProtocol",
-            "ReplicationLog", "SessionMachine", "StatementGate", "SystemIO", "TLS", "Telemetry", "TextProtocol",
+            "ReplicationLog", "SchemaCatalog", "SessionMachine", "StatementGate", "SystemIO", "TLS", "Telemetry", "TextProtocol",
         ]),
     pure("Sources/Sessions/SessionMachine", ["ClusterModel", "MySQLProtocol", "StatementGate"]),
     module(
@@ -180,7 +180,8 @@ let product: [Target] = [
         "Sources/Cluster/Master",
         [
             "AdminAPI", "BinlogFormat", "ClusterModel", "Consensus", "DataDirectory", "DequeModule", "Digests", "EventLoop", "LocalDatabase",
-            "MariaDBConnector", "NodeConfig", "NodeCore", "NodeLogging", "PeerProtocol", "PeerTransport", "Replication", "ReplicationLog", "Slave",
+            "MariaDBConnector", "NodeConfig", "NodeCore", "NodeLogging", "PeerProtocol", "PeerTransport", "Replication", "ReplicationLog",
+            "SchemaCatalog", "Slave",
             "Snapshots", "SystemIO", "Telemetry",
         ]),
     module(
@@ -188,7 +189,7 @@ let product: [Target] = [
         [
             "AdminAPI", "BinlogFormat", "ClusterModel", "Consensus", "ConsistencyCheck", "DataDirectory", "Digests", "EventLoop", "LocalDatabase",
             "MariaDBConnector", "MySQLProtocol", "NodeConfig", "NodeCore", "NodeLogging", "PeerTransport", "Replication", "ReplicationLog",
-            "Snapshots", "SystemIO", "Telemetry",
+            "SchemaCatalog", "Snapshots", "SystemIO", "Telemetry",
         ]),
     module(
         "Sources/Cluster/Snapshots",
@@ -211,7 +212,7 @@ let product: [Target] = [
         "Sources/Storage/ReplicationLog",
         [
             "AdminAPI", "BinlogFormat", "CSystem", "ClusterModel", "Consensus", "DataDirectory", "Digests", "EventLoop", "LocalDatabase",
-            "MariaDBConnector", "MySQLProtocol", "NodeConfig", "NodeLogging", "Replication", "SystemIO",
+            "MariaDBConnector", "MySQLProtocol", "NodeConfig", "NodeLogging", "Replication", "SchemaCatalog", "SystemIO",
         ]),
     module("Sources/Storage/ClusterConfig", ["DataDirectory", "Digests", "NodeConfig", "SystemIO"]),
     module("Sources/Storage/DataDirectory", ["CSystem", "ClusterModel", "Consensus", "Digests", "EventLoop", "SystemIO"]),
@@ -220,17 +221,19 @@ let product: [Target] = [
         "Sources/MariaDB/LocalDatabase",
         [
             "BinlogFormat", "CSystem", "ClusterModel", "Consensus", "DataDirectory", "Digests", "EventLoop", "MariaDBConnector", "MariaDBServer",
-            "MySQLProtocol", "NodeConfig", "NodeLogging", "StatementGate", "SystemIO", "TLS",
+            "NodeConfig", "NodeLogging", "SchemaCatalog", "StatementGate", "SystemIO", "TLS",
         ]),
     module(
         "Sources/MariaDB/Import",
         [
             "AdminAPI", "BinlogFormat", "BlockingClient", "CSystem", "ClusterModel", "Console", "Digests", "ImportMachine", "LocalDatabase",
-            "NodeConfig", "StatementGate", "SystemIO",
+            "NodeConfig", "SchemaCatalog", "StatementGate", "SystemIO",
         ]),
+    pure("Sources/MariaDB/SchemaCatalog", ["ClusterModel", "StatementGate"]),
     pure("Sources/MariaDB/ImportMachine", ["AdminAPI", "ClusterModel"]),
     module(
-        "Sources/MariaDB/BlockingClient", ["BinlogFormat", "CMariaDB", "ClusterModel", "Digests", "LocalDatabase", "StatementGate", "TableChecksums"]),
+        "Sources/MariaDB/BlockingClient",
+        ["BinlogFormat", "CMariaDB", "ClusterModel", "Digests", "LocalDatabase", "SchemaCatalog", "StatementGate", "TableChecksums"]),
     module(
         "Sources/MariaDB/Restore",
         [
@@ -338,7 +341,9 @@ let testTargets: [Target] = [
     tests(
         "Tests/Component/Cluster/SnapshotsTests",
         ["ClusterModel", "EventLoop", "Replication", "ReplicationLog", "Snapshots", "ComponentHarness", "TextProtocol"]),
-    tests("Tests/Component/MariaDB/LocalDatabaseTests", ["ClusterModel", "LocalDatabase"]),
+    tests(
+        "Tests/Component/MariaDB/LocalDatabaseTests",
+        ["ClusterModel", "ComponentHarness", "EventLoop", "LocalDatabase", "MariaDBConnector", "MariaDBServer", "SchemaCatalog", "StatementGate"]),
     tests(
         "Tests/Component/MariaDB/MariaDBConnectorTests",
         ["BinlogFormat", "ClusterModel", "EventLoop", "MariaDBConnector", "MySQLProtocol", "StatementGate", "SystemIO", "ComponentHarness"]),
@@ -352,7 +357,8 @@ let testTargets: [Target] = [
         "Tests/Component/Sessions/SessionRuntimeTests",
         [
             "AdminAPI", "AdminService", "Authentication", "ClusterModel", "ConsistencyCheck", "EventLoop", "LocalDatabase", "Logging",
-            "MariaDBConnector", "MySQLProtocol", "NodeConfig", "NodeCore", "NodeLogging", "PeerProtocol", "SessionRuntime", "StatementGate",
+            "MariaDBConnector", "MySQLProtocol", "NodeConfig", "NodeCore", "NodeLogging", "PeerProtocol", "SchemaCatalog", "SessionRuntime",
+            "StatementGate",
             "ComponentHarness", "SessionMachine", "TextFrontEnd", "TextProtocol",
         ]),
     tests(
@@ -376,6 +382,7 @@ let testTargets: [Target] = [
     tests("Tests/Unit/Control/TelemetryTests", ["ClusterModel", "Consensus", "Telemetry"]),
     tests("Tests/Unit/MariaDB/ImportMachineTests", ["AdminAPI", "ClusterModel", "ImportMachine"]),
     tests("Tests/Unit/MariaDB/ImportTests", ["AdminAPI", "BinlogFormat", "BlockingClient", "ClusterModel", "Digests", "Import"]),
+    tests("Tests/Unit/MariaDB/SchemaCatalogTests", ["SchemaCatalog", "StatementGate"]),
     tests("Tests/Unit/Model/ClusterModelTests", ["ClusterModel"]),
     tests("Tests/Unit/Platform/NodeConfigTests", ["ClusterConfig", "ClusterModel", "NodeConfig", "SystemIO"]),
     tests("Tests/Unit/Platform/TLSTests", ["EventLoop", "TLS"]),

@@ -200,7 +200,7 @@ class SchemaGenerator:
                 # A node refuses a cascade into a versioned table.
                 on_delete = on_update = "RESTRICT"
             elif table.has_versioned_ancestor and self.profile.is_comparable:
-                # A node may refuse different rules.
+                # With different rules, a DELETE may crash every replica.
                 on_update = on_delete
             keys.append(f"FOREIGN KEY (parent) REFERENCES {parent.name} (id) ON DELETE {on_delete} ON UPDATE {on_update}")
         return keys

@@ -5,8 +5,10 @@ package import NodeCore
 import NodeLogging
 package import Replication
 import ReplicationLog
+import SchemaCatalog
 
-/// Reads the end of the master's binlog once and shares it among all slaves that are caught up.
+/// Reads the end of the master's binlog once and shares it among all slaves that are caught up. It also reports DDL to the
+/// `SchemaReader`, so it reads even without a slave.
 @LoopActor package final class BinlogFanout {
     private static let ringBytesMax = 4 << 20
 
@@ -15,8 +17,11 @@ import ReplicationLog
     private var eventRing = EventRing(after: .start, bytesMax: 0)
     private var feeds: [SlaveFeed] = []
     private var isPaused = false
-    /// Whether to keep reading without any slave, because commits wait for acknowledgements.
-    private var readsWithoutSlaves = false
+    /// Whether commits, or the replies to them, wait for acknowledgements.
+    private var isGating: Bool = false
+    private var isClosed: Bool = false
+    /// The position up to which earlier streams have reported DDL.
+    private var examinedPosition: Position?
     private var delaysCommits = false
     /// A description of a GTID gap that no other node accepts, which blocks commits permanently. Nil if there is no gap.
     package private(set) var gtidGapDescription: String?
@@ -32,9 +37,9 @@ import ReplicationLog
 
     /// Makes commits after `position` wait for `releaseCommits(upTo:)`. If `holds` is false, they are read from the binlog but not delayed.
     func delayCommits(after position: Position, holds: Bool, mayBegin: @escaping @LoopActor () -> Bool) {
-        guard !readsWithoutSlaves || delaysCommits != holds else { return }
+        guard !isGating || delaysCommits != holds else { return }
         endStreamAndDetachFeeds()
-        readsWithoutSlaves = true
+        isGating = true
         delaysCommits = holds
         self.mayStartReading = mayBegin
         openStream(after: position)
@@ -51,15 +56,18 @@ import ReplicationLog
 
     /// Releases the waiting commits and stops blocking new ones.
     func releaseAllCommits() {
-        guard readsWithoutSlaves, let stream else { return }
+        guard isGating, let stream else { return }
         stream.releaseCommits(upTo: stream.lastTransaction)
         let position = stream.lastTransaction
         endStreamAndDetachFeeds()
-        readsWithoutSlaves = false
+        isGating = false
         delaysCommits = false
         mayStartReading = { true }
-        if !feeds.isEmpty { openStream(after: position) }
+        openStream(after: position)
     }
+
+    /// Begins to read for a master whose commits wait for no other node.
+    func follow(after position: Position) { if stream == nil { openStream(after: position) } }
 
     /// Ends the shared stream. Each slave uses its own reader until it reaches the next shared stream.
     private func endStreamAndDetachFeeds() {
@@ -79,7 +87,7 @@ import ReplicationLog
 
     package func remove(_ feed: SlaveFeed) {
         feeds.removeAll { $0 === feed }
-        if feeds.isEmpty, !readsWithoutSlaves { closeStream() } else { dropConsumedBatches() }
+        dropConsumedBatches()
     }
 
     /// Returns the batch at which a slave at `position` joins, or nil if the slave must read the binlog itself for now.
@@ -99,6 +107,8 @@ import ReplicationLog
     // MARK: The stream
 
     private func openStream(after position: Position) {
+        guard !isClosed else { return }
+        if let examinedPosition, examinedPosition < position { context.database.schema.invalidate(SchemaScope.everything) }
         eventRing = EventRing(after: position, bytesMax: Self.ringBytesMax)
         isPaused = false
         gtidGapDescription = nil
@@ -106,7 +116,11 @@ import ReplicationLog
             take: { [weak self] in self?.distributeFrame($0, $1, $2) ?? false }, gone: { [weak self] in self?.streamFailed($0) })
         reader.delaysCommits = delaysCommits
         reader.readsAhead = { [weak self] in self?.sendsBeforeLocalSync ?? false }
-        reader.onSynced = { [weak self] in self?.onDurablePosition?($0) }
+        reader.reportsDDL = true
+        reader.onSynced = { [weak self] in
+            self?.context.database.schema.logWasRead(upTo: $0)
+            self?.onDurablePosition?($0)
+        }
         reader.onSequenceGap = { [weak self] in self?.gtidGapDescription = $0 }
         reader.isDatabaseReady = mayStartReading
         // Use this node's ID as the reader's server ID. It differs from every slave's, so a slave's own reader cannot displace this one.
@@ -147,16 +161,20 @@ import ReplicationLog
         context.log.warning("the end of the binlog can't be read", ["why": why])
         endStreamAndDetachFeeds()
         context.loop.after(milliseconds: 1000) { [weak self] in
-            guard let self, self.stream == nil, self.readsWithoutSlaves || !self.feeds.isEmpty else { return }
+            guard let self, self.stream == nil else { return }
             self.openStream(after: self.context.appliedPosition.value)
         }
     }
 
     private func closeStream() {
+        examinedPosition = stream?.lastSent ?? examinedPosition
         stream?.close()
         stream = nil
         eventRing = EventRing(after: .start, bytesMax: 0)
     }
 
-    package func close() { closeStream() }
+    package func close() {
+        isClosed = true
+        closeStream()
+    }
 }

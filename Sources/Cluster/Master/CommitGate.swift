@@ -91,6 +91,7 @@ import Telemetry
         guard !isClosed else { return done("this node is no longer master") }
         isDatabaseUp = true
         guard mustGateCommits else {
+            fanout.follow(after: binlog)
             guard context.settings.database.mode == .external else { return done(nil) }
             // If an earlier run left semi-sync enabled, nothing would acknowledge the commits.
             return context.database.setSemiSync(false) { _ in done(nil) }

@@ -401,6 +401,14 @@ import SystemIO
         if slave.hasMatchingLog { countAcknowledgement(slave, member.id) }
     }
 
+    /// - Parameter bytes: what the slave has received since its acknowledged position last changed, or since its link began.
+    func recordShipping(to slave: SenderDriver, bytes: UInt64) {
+        guard let member = slave.member, membershipDriver.configuration.member(member.id)?.kind == .voter, !commitGate.isQuorumLost,
+            progress.shipped(bytes, after: slave.lastAck.received, to: member.id)
+        else { return }
+        context.appliedPosition.recordQuorumProgress()
+    }
+
     private func checkQuorumReachable() {
         commitGate.checkQuorumLoss(
             reachable: inSyncTracker.canDropUnreachableNodes
@@ -524,7 +532,7 @@ import SystemIO
     /// The end of the log that the slaves should have.
     package var advertisedPosition: Position { takeover.map { Position($0.epochMarker) } ?? context.appliedPosition.value }
     /// Whether no commit is still waiting for other nodes, so that `logEnd` covers every write.
-    var hasNoPendingCommits: Bool { !commitGate.mustGateCommits || commitGate.quorumWatermark >= logEnd }
+    package var hasNoPendingCommits: Bool { !commitGate.mustGateCommits || commitGate.quorumWatermark >= logEnd }
     /// The end of this node's log, which a successor must reach.
     package var logEnd: Position { max(commitGate.localDurablePosition, advertisedPosition) }
 

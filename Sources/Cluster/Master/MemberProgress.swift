@@ -7,9 +7,18 @@ struct MemberProgress {
     private var receivedPositions: [NodeID: Position] = [:]
     /// The loop time at which each disconnected member was last heard from.
     private var heardMs: [NodeID: Int] = [:]
+    /// The most bytes that each member has received beyond a position.
+    private var shippedBytes: [NodeID: (after: Position, count: UInt64)] = [:]
+
+    /// Returns whether the member is further than it has been. A transfer that fails and starts again is not.
+    mutating func shipped(_ count: UInt64, after position: Position, to id: NodeID) -> Bool {
+        if let most = shippedBytes[id], (position, count) <= (most.after, most.count) { return false }
+        shippedBytes[id] = (position, count)
+        return true
+    }
 
     mutating func acknowledged(_ position: Position, by id: NodeID) { receivedPositions[id] = position }
-    mutating func removed(_ id: NodeID) { receivedPositions[id] = nil }
+    mutating func removed(_ id: NodeID) { (receivedPositions[id], shippedBytes[id]) = (nil, nil) }
     mutating func linkEnded(of id: NodeID, heardAtMs: Int) { heardMs[id] = max(heardMs[id] ?? .min, heardAtMs) }
 
     func received(by id: NodeID) -> Position { receivedPositions[id] ?? .start }

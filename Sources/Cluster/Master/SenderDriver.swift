@@ -34,6 +34,7 @@ import SystemIO
     package private(set) var lastAck = Frame.Ack(received: .start, applied: .start, state: .joining, heartbeat: 0)
     /// The reason the log cannot be shipped to the slave, or nil if it can.
     package private(set) var needsSnapshotReason: String?
+    private var consumedBytesAtAck: UInt64 = 0
     private var hasClosedFeed: Bool = false
     /// The heartbeat that was current when another machine asked for this slave's place, and the time of that.
     private var contest: (heartbeat: UInt64, atMs: Int)?
@@ -81,6 +82,8 @@ import SystemIO
                 // The slave's database appears to have restarted, which empties its MEMORY tables.
                 if before.isWithoutDatabase, !ack.isWithoutDatabase { master.delegate.replicateMemoryTables() }
                 master.handleProgressReport(self, since: before)
+                if ack.received != before.received { consumedBytesAtAck = before.consumedBytes }
+                if ack.consumedBytes > before.consumedBytes { master.recordShipping(to: self, bytes: ack.consumedBytes &- consumedBytesAtAck) }
                 recordConsumedBytes(ack.consumedBytes)
             case .readIndex(let number): answerReadIndexRequest(number)
             case .close(let refusal):

@@ -9,6 +9,7 @@ import MySQLProtocol
 import NodeLogging
 import Replication
 import ReplicationLog
+import SchemaCatalog
 
 /// The replication source of the slave's own database: a loopback listener that serves the journal as a MariaDB master would.
 @LoopActor package final class LocalBinlogServer {
@@ -39,6 +40,8 @@ import ReplicationLog
     /// Called when sending has stopped before a bulk change, until the window approves it.
     var onBulkChange: (@LoopActor (BulkChange) -> Void)?
 
+    /// Called before the database receives DDL.
+    var onSchemaChanges: (@LoopActor ([(sequence: UInt64, scope: SchemaScope)]) -> Void)?
     /// Called when the journal does not contain the position that the database requested.
     package var onPositionMissing: (@LoopActor (Position) -> Void)?
     package var onJournalDamaged: (@LoopActor () -> Void)?
@@ -249,6 +252,7 @@ import ReplicationLog
     }
 
     private func send(_ packets: [UInt8]) {
+        if let reader, !reader.schemaChanges.isEmpty { server.onSchemaChanges?(exchange(&reader.schemaChanges, with: [])) }
         lastSentMs = EventLoop.nowMs()
         channel.write(packets)
     }

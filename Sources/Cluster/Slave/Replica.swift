@@ -71,6 +71,7 @@ import SystemIO
         positionPoll = PositionPoll(context.database, as: .slave, idleMs: min(500, context.settings.replication.heartbeatMs))
         positionPoll.targetPosition = { [weak self] in self?.highestApplicablePosition ?? .start }
         positionPoll.onAdvance = { [weak self] in
+            context.database.schema.didApply(upTo: context.appliedPosition.value)
             self?.window.update()
             self?.onAppliedPositionMoved?()
         }
@@ -78,6 +79,7 @@ import SystemIO
         binlog.isApplyingBulkChange = { [weak window] in window?.heldSequence(by: .bulkChange) != nil }
         binlog.onForeignWrite = { [weak self] in self?.onDiverged?($0) }
         binlogServer.onBulkChange = { [weak bulkChanges] in bulkChanges?.examine($0) }
+        binlogServer.onSchemaChanges = context.database.schema.willApply
         readerWatchdog.hasWork = { [weak self] in self?.hasWork ?? false }
         applier.needsRefetch = { [weak self] in self?.stopMergingSentTransactions() ?? false }
         binlogServer.onPositionMissing = { [weak self] in self?.journalLacksPosition($0) }
@@ -440,6 +442,7 @@ import SystemIO
         bulkChanges.indexes.dropUrgently { [self] areDropped in
             guard areDropped else { return done("the database stopped before a temporary index was dropped") }
             stopApplying()
+            context.database.schema.didApply(upTo: context.appliedPosition.value)
             SequenceRepair(context.database, context.log).run { [self] in endReplication(done) }
         }
     }

@@ -4,6 +4,7 @@ import LocalDatabase
 import MariaDBConnector
 package import NodeCore
 import NodeLogging
+import SchemaCatalog
 package import TableChecksums
 
 /// A participant in a verification: this node, or another node reached over the network.
@@ -34,6 +35,7 @@ package import TableChecksums
     private unowned let verifier: Verifier
     private var connection: MariaDBConnection?
     private var lastTable: (name: TableName, shape: TableSchema)?
+    private var unlistedTables: ArraySlice<[String?]> = []
     private var hasSnapshot = false
     private var isClosed = false
     let isBackground: Bool
@@ -52,7 +54,10 @@ package import TableChecksums
         case .listNodes: return VerifyReply(rows: verifier.delegate.nodes().filter { $0.role != .witness }.map { ["\($0.id)", $0.address] })
         case .prepareSnapshot: return try await rotateBinlogIfLarge()
         case .listTables(let database, let table, let after):
-            return VerifyReply(rows: try await query([SchemaQueries.selectTableNames(database: database, table: table, after: after)])[0].rows)
+            // The pages are requested in order.
+            if after == nil { unlistedTables = try await query([SchemaQueries.selectTableNames(database: database, table: table)])[0].rows[...] }
+            defer { unlistedTables = unlistedTables.dropFirst(SchemaQueries.namesPerPage) }
+            return VerifyReply(rows: Array(unlistedTables.prefix(SchemaQueries.namesPerPage)))
         case .readSchema(let name, let sequence): return try await readSchema(name, atLeast: sequence)
         case .pauseApplying:
             guard let hold = verifier.delegate.applyPause else { throw .failed("it is not a slave") }
@@ -250,26 +255,24 @@ package import TableChecksums
     }
 
     private func readTableSchema(_ name: TableName) async throws(VerifyError) -> TableSchema? {
-        let statements = [
-            SchemaQueries.selectTypeAndEngine(name), SchemaQueries.selectColumns(name), SchemaQueries.selectUniqueKeys(name),
-            SchemaQueries.showCreate(name, .table),
-        ]
-        let found = try await query(statements + (hasSnapshot ? [Self.releaseTableLockSQL] : []))
-        guard let head = found[0].rows.first, let kind = head[0].flatMap(TableSchema.Kind.init(rawValue:)) else { return nil }
-        var definition = Self.firstRowField(found[3], 1)
+        let described: TableQuery = TableQuery(ObjectName(database: name.database, name: name.table ?? ""), [.columns, .indexes])
+        let found = try await query([SchemaQueries.showCreate(name, .table)] + described.statements + (hasSnapshot ? [Self.releaseTableLockSQL] : []))
+        guard let table = described.tables(in: found[1...described.statements.count].map(\.rows)).first,
+            let kind = TableSchema.Kind(rawValue: table.type)
+        else { return nil }
+        var definition = Self.firstRowField(found[0], 1)
         if kind == .sequence { definition = Self.firstRowField(try await query([SchemaQueries.showCreate(name, kind)])[0], 1) }
         guard definition.utf8.count <= Self.definitionBytesMax else {
             throw .failed("its definition is longer than \(Self.definitionBytesMax) bytes")
         }
-        let columns = found[1].rows.map { row in
-            ColumnSchema(name: row[0] ?? "", type: (row[1] ?? "").lowercased(), characterSet: row[2], collation: row[3])
+        let columns: [ColumnSchema] = table.columns.map {
+            let isText: Bool = !$0.characterSet.isEmpty
+            return ColumnSchema(name: $0.name, type: $0.type, characterSet: isText ? $0.characterSet : nil, collation: isText ? $0.collation : nil)
         }
-        let (index, key) = Self.chunkingIndex(found[2].rows, columns)
+        let (index, key) = Self.chunkingIndex(table.indexes, columns)
         return TableSchema(
-            kind: kind, definition: TemporaryIndex.removed(from: SchemaQueries.withoutAutoIncrement(definition)), engine: head[1] ?? "",
-            isTransactional: head[2] == "YES",
-            columns: columns,
-            index: index, key: key)
+            kind: kind, definition: TemporaryIndex.removed(from: SchemaQueries.withoutAutoIncrement(definition)), engine: table.engine,
+            isTransactional: table.isTransactional, columns: columns, index: index, key: key)
     }
 
     private static func firstRowField(_ result: SmallResult, _ index: Int) -> String {
@@ -277,16 +280,11 @@ package import TableChecksums
     }
 
     /// Returns the first unique index whose columns are all suitable for chunking.
-    private static func chunkingIndex(_ rows: [[String?]], _ columns: [ColumnSchema]) -> (String, [ColumnSchema]) {
-        let byName = Dictionary(columns.map { ($0.name, $0) }) { first, _ in first }
-        var indexes: [(name: String, columns: [ColumnSchema?])] = []
-        for row in rows {
-            let name = row[0] ?? ""
-            if indexes.last?.name != name { indexes.append((name, [])) }
-            let column = row[2] == "1" ? row[1].flatMap { byName[$0] } : nil
-            indexes[indexes.count - 1].columns.append(column.flatMap { $0.isUsableAsChunkKey ? $0 : nil })
+    private static func chunkingIndex(_ indexes: [TableDescription.Index], _ columns: [ColumnSchema]) -> (String, [ColumnSchema]) {
+        for index in indexes where index.identifiesRows && !index.hasPrefix && index.type == "BTREE" {
+            let key: [ColumnSchema] = index.columns.compactMap { name in columns.first { $0.name == name && $0.isUsableAsChunkKey } }
+            if key.count == index.columns.count { return (index.name, key) }
         }
-        for index in indexes where index.columns.allSatisfy({ $0 != nil }) { return (index.name, index.columns.compactMap { $0 }) }
         return ("", [])
     }
 }

@@ -1,4 +1,5 @@
 import ClusterModel
+package import SchemaCatalog
 import TableChecksums
 
 /// A table with rows, and the SQL that reads its values exactly.
@@ -84,43 +85,48 @@ package struct Table: Equatable, Sendable {
         try read(on: server, where: "TABLE_SCHEMA = 'mysql' AND TABLE_NAME LIKE 'time\\_zone%'")
     }
 
+    /// Returns nil for a view or a sequence too.
+    package static func named(database: String, name: String, on server: BlockingConnection) throws(OperationFailure)
+        -> Table?
+    {
+        try read(on: server, where: SchemaScope(.tables, database: database, name: name).condition()).first
+    }
+
     private static func read(on server: BlockingConnection, where condition: String) throws(OperationFailure) -> [Table]
     {
-        func rows(_ fields: String, of view: String, _ rest: String) throws(OperationFailure) -> [[String]: [[String]]]
-        {
-            let found = try server.textRows(
-                "SELECT TABLE_SCHEMA, TABLE_NAME, \(fields) FROM information_schema.\(view) WHERE \(condition) \(rest)")
-            return Dictionary(grouping: found) { [$0[0], $0[1]] }.mapValues { $0.map { Array($0.dropFirst(2)) } }
+        let found: [TableDescription] = try server.tables(TableQuery(where: condition, [.sizes, .columns]))
+        return found.filter { $0.type != "VIEW" && $0.type != "SEQUENCE" }.map(Table.init).sorted {
+            ($0.database, $0.name) < ($1.database, $1.name)
         }
-        let tables = try rows(
-            "ENGINE, TABLE_TYPE, TABLE_ROWS, DATA_LENGTH + INDEX_LENGTH", of: "TABLES",
-            "AND TABLE_TYPE NOT IN ('VIEW', 'SEQUENCE')")
-        let columns = try rows(
-            "COLUMN_NAME, DATA_TYPE, GENERATION_EXPRESSION, COLUMN_KEY, EXTRA", of: "COLUMNS",
-            "ORDER BY ORDINAL_POSITION")
-        return tables.sorted { $0.key.lexicographicallyPrecedes($1.key) }.map { name, found in
-            var table = Table(database: name[0], name: name[1], engine: found[0][0])
-            table.rowCount = Int(found[0][2]) ?? 0
-            table.bytes = Int(found[0][3]) ?? 0
-            let own = columns[name] ?? []
-            table.columns = own.filter { $0[2].isEmpty }.map { Column(name: $0[0], type: $0[1]) }
-            let zonedTerms =
-                own.filter { $0[1] == "timestamp" }.map { Quoting.identifier($0[0]) } + [
-                    "unix_timestamp(", "from_unixtime(",
-                ]
-            table.zonedColumns = own.filter { row in
-                row[4].contains("STORED GENERATED") && zonedTerms.contains { row[2].contains($0) }
-            }.map {
-                Column(name: $0[0], type: $0[1])
-            }
-            table.hasKey = own.contains { $0[3] == "PRI" }
-            if found[0][1] == "SYSTEM VERSIONED" {
-                table.period = [("ROW START", "row_start"), ("ROW END", "row_end")].map { expression, implicitName in
-                    own.first { $0[2] == expression }.map { Column(name: $0[0], type: $0[1]) }
-                        ?? Column(name: implicitName, type: "timestamp")
-                }
-            }
-            return table
+    }
+}
+
+extension Table {
+    fileprivate init(_ table: TableDescription) {
+        func columns(where isWanted: (TableDescription.Column) -> Bool) -> [Column] {
+            table.columns.filter(isWanted).map { Column(name: $0.name, type: $0.type) }
         }
+        self.init(
+            database: table.name.database, name: table.name.name, engine: table.engine, rowCount: table.rowCount,
+            bytes: table.bytes)
+        self.columns = columns { $0.generation.isEmpty }
+        let zonedTerms: [String] =
+            columns { $0.type == "timestamp" }.map { Quoting.identifier($0.name) } + [
+                "unix_timestamp(", "from_unixtime(",
+            ]
+        zonedColumns = columns { column in
+            column.isStoredGenerated && zonedTerms.contains { column.generation.contains($0) }
+        }
+        hasKey = table.columns.contains(where: \.isInPrimaryKey)
+        guard table.isVersioned else { return }
+        period = [("ROW START", "row_start"), ("ROW END", "row_end")].map { expression, implicitName in
+            columns { $0.generation == expression }.first ?? Column(name: implicitName, type: "timestamp")
+        }
+    }
+}
+
+extension BlockingConnection {
+    package func tables(_ query: TableQuery) throws(OperationFailure) -> [TableDescription] {
+        query.tables(in: try query.statements.map { sql throws(OperationFailure) in try textRows(sql) })
     }
 }

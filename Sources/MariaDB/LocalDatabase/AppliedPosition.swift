@@ -53,7 +53,13 @@ package final class AppliedPosition: Sendable {
 
     private let state = Mutex(State())
 
+    private let shippingCount: Atomic<Int> = Atomic(0)
+
     package init() {}
+
+    /// A number that grows while a voter receives log that it has not had before. A commit that waits for a quorum then has no timeout.
+    package var quorumProgress: Int { shippingCount.load(ordering: .relaxed) }
+    package func recordQuorumProgress() { shippingCount.wrappingAdd(1, ordering: .relaxed) }
 
     package var value: Position { state.withLock(\.value) }
 

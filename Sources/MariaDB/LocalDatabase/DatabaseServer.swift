@@ -63,6 +63,13 @@ import TLS
     private var livenessConnection: MariaDBConnection?
     private var connectAttempt: ConnectAttempt?
     private var isStopped = false
+    private var version: String = ""
+    /// The endpoint of a server that `suspend` has left running.
+    private var suspendedEndpoint: DatabaseEndpoint?
+    /// Whether the running server was started as a master's, and has since become a slave's without a restart.
+    package private(set) var hasResumed: Bool = false
+    /// Such a server does not restart by itself, because its options are a master's.
+    private var replacesServerAtExit: Bool = false
     /// The process ID of a server that does not accept connections yet.
     private var startingPID: Int32?
     package private(set) var crashCount = 0
@@ -150,6 +157,7 @@ import TLS
 
     package func start(_ how: StartParameters) {
         startParameters = how
+        if let suspended = suspendedEndpoint.take() { return resume(at: suspended, rollsBack: how.rollsBackWaitingCommits) }
         switch settings.mode {
         case .private: if server == nil, pendingReplacement == nil { startServer() }
         case .external: if livenessConnection == nil { connectExternal() }
@@ -159,6 +167,7 @@ import TLS
     private func startServer() {
         guard !isStopped, let startParameters else { return }
         startedAfterCrash = !hasStoppedCleanly
+        (hasResumed, replacesServerAtExit) = (false, false)
         server = serverFactory?(self, startParameters)
         server?.start()
     }
@@ -172,8 +181,25 @@ import TLS
         server.stop(killing: killing)
     }
 
+    /// Like `halt`, but the server keeps running, and the next `start` reports it as up. It must have a slave's settings and no sessions.
+    package func suspend() {
+        (startParameters, replacesServerAtExit) = (nil, true)
+        server?.disableRestart()
+        suspendedEndpoint = endpoint.take()
+        onEvent(.halted)
+    }
+
+    private func resume(at suspended: DatabaseEndpoint, rollsBack: Bool) {
+        guard !rollsBack else { return server?.stop(killing: true) ?? () }
+        (endpoint, hasResumed, startedAfterCrash) = (suspended, true, false)
+        loop.after(milliseconds: 0) { [self] in if endpoint != nil, hasResumed, !isStopped { onEvent(.up(version: version)) } }
+    }
+
     /// Disables the automatic restart of the running server. See `PrivateServer.disableRestart()`.
-    package func disableRestart() { server?.disableRestart() }
+    package func disableRestart() {
+        replacesServerAtExit = false
+        server?.disableRestart()
+    }
 
     /// Whether the server accepts PROXY headers, and so matches accounts by the client's address. Otherwise it sees the node's address.
     package private(set) lazy var acceptsProxyHeaders = settings.mode == .private
@@ -236,10 +262,11 @@ import TLS
         case .ready(let server):
             startingPID = nil
             endpoint = .socket(server.socket)
+            (version, hasResumed) = (server.version, false)
             log.info("database ready", ["pid": "\(server.pid)", "version": server.version])
             self.onEvent(.up(version: server.version))
         case .exited(let exit):
-            endpoint = nil
+            (endpoint, suspendedEndpoint) = (nil, nil)
             startingPID = nil
             log.error(
                 "database died",
@@ -261,7 +288,9 @@ import TLS
             startingPID = nil
             server = nil
             if isStopped { return self.onEvent(.stopped) }
-            if let pendingReplacement { runReplacement(pendingReplacement) } else { self.onEvent(.halted) }
+            if let pendingReplacement { return runReplacement(pendingReplacement) }
+            guard replacesServerAtExit, startParameters != nil else { return self.onEvent(.halted) }
+            startServer()
         }
     }
 
@@ -283,7 +312,7 @@ import TLS
         guard !isStopped, pendingReplacement == nil else { return }
         let new = FileReplacement(work: work, done: done)
         pendingReplacement = new
-        endpoint = nil
+        (endpoint, suspendedEndpoint) = (nil, nil)
         onEvent(.down("its files are being replaced"))
         if let server { server.stop() } else { runReplacement(new) }
     }
@@ -357,6 +386,7 @@ import TLS
     /// Stops the server for good, and then reports `stopped`. `killing` has the same meaning as in `halt`.
     package func stop(killing: Bool = false) {
         isStopped = true
+        suspendedEndpoint = nil
         connectAttempt?.cancel()
         livenessConnection?.close()
         livenessConnection = nil

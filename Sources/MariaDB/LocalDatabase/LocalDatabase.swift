@@ -27,8 +27,7 @@ package import NodeConfig
     package let hasRecentReaders = SharedFlag()
     /// Set if the last `SequenceRepair` failed.
     package internal(set) var sequenceProblem: String?
-    /// The sequences that the last `SequenceRepair` found, or nil if it could not list them.
-    package internal(set) var sequences: [SequenceName]?
+    package let schema: SchemaReader
     let loop: EventLoop
     private let dataDirectory: String
 
@@ -37,6 +36,7 @@ package import NodeConfig
         self.loop = loop
         self.dataDirectory = directory
         isPrivate = settings.database.mode == .private
+        schema = SchemaReader(loop)
         control = ControlConnection(loop)
         positionConnection = ControlConnection(loop)
         indexConnection = ControlConnection(loop)
@@ -52,12 +52,12 @@ package import NodeConfig
     package var administratorTarget: DatabaseTarget? { server?.administratorTarget }
 
     package var binlog: BinlogAdmin { BinlogAdmin(control: control) }
-    package var replica: ReplicaAdmin { ReplicaAdmin(control: control) }
+    package var replica: ReplicaAdmin { ReplicaAdmin(control: control, schema: schema) }
     package var xa: XAAdmin { XAAdmin(control: unloggedConnection) }
     package var contents: ContentsAdmin { ContentsAdmin(control: control, unlogged: unloggedConnection) }
     package var temporaryIndexes: TemporaryIndexAdmin { TemporaryIndexAdmin(connection: indexConnection) }
     package var blockingReaders: BlockingReaderAdmin { BlockingReaderAdmin(connection: readerConnection, isPrivate: isPrivate) }
-    package var accounts: AccountAdmin { AccountAdmin(control: control, unlogged: unloggedConnection) }
+    package var accounts: AccountAdmin { AccountAdmin(control: control, unlogged: unloggedConnection, schema: schema.shared) }
     package var logOrigin: LogOrigin { LogOrigin(control, directory: dataDirectory, isPrivate: isPrivate) }
 
     /// Replaces the binlog by an empty one that follows `state`, the last transaction of each writer, oldest first.

@@ -64,13 +64,20 @@ package final class ControlConnection {
         runNextRequest()
     }
 
-    package func runInOrder(_ statements: [String], done: @escaping (Result<Void, DatabaseError>) -> Void) { run(statements[...], done) }
+    package func runInOrder(_ statements: [String], done: @escaping (Result<Void, DatabaseError>) -> Void) {
+        queryInOrder(statements) { done($0.map { _ in }) }
+    }
 
-    private func run(_ statements: ArraySlice<String>, _ done: @escaping (Result<Void, DatabaseError>) -> Void) {
-        guard let first = statements.first else { return done(.success(())) }
+    /// Calls `done` with the rows of each statement, or with the first error.
+    package func queryInOrder(_ statements: [String], done: @escaping (Result<[[[String?]]], DatabaseError>) -> Void) {
+        run(statements[...], [], done)
+    }
+
+    private func run(_ statements: ArraySlice<String>, _ rows: [[[String?]]], _ done: @escaping (Result<[[[String?]]], DatabaseError>) -> Void) {
+        guard let first = statements.first else { return done(.success(rows)) }
         query(first, continuesSequence: statements.startIndex > 0) { [self] result in
             switch result {
-            case .success: run(statements.dropFirst(), done)
+            case .success(let found): run(statements.dropFirst(), rows + [found.rows], done)
             case .failure(let error): done(.failure(error))
             }
         }

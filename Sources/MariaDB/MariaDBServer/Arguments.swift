@@ -45,6 +45,8 @@ enum Arguments {
             "--performance-schema=0", "--max-binlog-size=256M", "--max-allowed-packet=64M", "--loose-feedback=OFF",
             // Snapshots and base backups copy the system tablespace whole, and by default a little undo extends it by 64 MiB.
             "--innodb-autoextend-increment=8",
+            // A planned restart reloads the whole cache, instead of a quarter.
+            "--innodb-buffer-pool-dump-pct=100",
             // Apply with one thread, MariaDB's default. For small transactions, four threads use twice the CPU and reach half the speed
             // because of the handoffs between them.
             "--slave-parallel-threads=0",

@@ -60,7 +60,9 @@ package struct TableRestore: Sendable {
         let scratch = try restored.connect()
         let keepsCase: Bool = try scratch.textValue("SELECT @@lower_case_table_names") == "0"
         let name: [String] = [original.database, original.table].map { keepsCase ? $0 : $0.lowercased() }
-        guard var table = try Table.all(on: scratch).first(where: { [$0.database, $0.name] == name }) else {
+        guard var table = try Table.named(database: name[0], name: name[1], on: scratch),
+            !Table.systemDatabases.contains(table.database)
+        else {
             throw OperationFailure(
                 "\(original.quoted) did not exist at \(restored.position), or was a view or a sequence")
         }

@@ -61,7 +61,6 @@ import TableChecksums
         context, duty: { [unowned self] in database.settingsDuty }, mysqlAddress: { [unowned self] in reporter.reachableMySQLAddress },
         changed: { [unowned self] in
             clients.nodeChanged()
-            clientAccess.sequenceKeeper?.forgetList()
             database.importPhaseChanged()
         })
     private(set) lazy var backup: BackupService = BackupService(context, delegate: self)
@@ -132,7 +131,7 @@ import TableChecksums
         // The timer's strong reference keeps this `Node` alive for as long as the process runs.
         context.loop.after(milliseconds: Self.tickMs) { [self] in
             guard !context.isStopping else { return }
-            clientAccess.pollPrivilegesAndViews()
+            if context.database.isUp { clients.privilegeWatch.tick() }
             reporter.masterMySQLAddress = peerQueries.mysqlAddress(ofMaster: roles.masterAddress)
             database.tick()
             importKeeper.tick()
@@ -179,7 +178,9 @@ import TableChecksums
         elections.stop()
         roles.current.activeRole?.stop()
         clients.shutDown()
-        guard !context.database.isPrivate, case .slave = roles.current, context.database.isUp else { return database.stop(killing: hasWaiting) }
+        guard !context.database.isPrivate, case .slave = roles.current, context.database.isUp else {
+            return database.stop(killing: hasWaiting || roles.isFencingDatabase)
+        }
         // An external database outlives the node, and would replicate from whichever process binds the node's port next.
         let timer = context.loop.after(milliseconds: Self.stopReplicaTimeoutMs) { [context] in context.database.control.setTarget(nil) }
         LocalBinlogServer.disconnectReplica(context.database) { [self] result in

@@ -6,6 +6,7 @@ import MariaDBConnector
 import MySQLProtocol
 import NodeCore
 import NodeLogging
+import SchemaCatalog
 import SessionMachine
 import StatementGate
 
@@ -286,7 +287,7 @@ final class StatementDriver {
             }
         }
         guard environment.conditions.notReadyError == nil else { return done(nil) }
-        environment.objects(reaching: .nonTransactionalTable) { done($0?.mayBeNamed(by: names)) }
+        environment.check(Mentions(inAnyDatabase: names), reaches: .nonTransactional, done: done)
     }
 
     /// Forwards `.outcome`, and answers it with an error if the master cannot.

@@ -125,7 +125,7 @@ extension ClusterTier {
             }
         }
 
-        @Test func `whichever statement completes a crashing cascade from a versioned table is refused`() throws {
+        @Test func `whichever statement completes a crashing cascade from a versioned table, health says so`() throws {
             let schema = [
                 "CREATE TABLE `histö-ry` (id INT PRIMARY KEY) WITH SYSTEM VERSIONING", "CREATE TABLE plain (id INT PRIMARY KEY)",
                 "CREATE TABLE middle (id INT PRIMARY KEY, v INT AS (id), s TEXT, FOREIGN KEY (id) REFERENCES `histö-ry` (id) ON DELETE CASCADE)",
@@ -134,12 +134,25 @@ extension ClusterTier {
                 "CREATE TABLE leaf (id INT, v INT AS (id), KEY (v), FOREIGN KEY (id) REFERENCES plain (id) ON UPDATE NO ACTION ON DELETE SET NULL)",
             ]
             let unsafe = [
-                "CREATE TABLE u (p INT, s TEXT UNIQUE, FOREIGN KEY (p) REFERENCES d.`histö-ry` (id) ON DELETE SET NULL ON UPDATE CASCADE)",
-                "CREATE TABLE u (p INT REFERENCES middle (id) ON DELETE CASCADE ON UPDATE CASCADE, s VARCHAR(900), UNIQUE KEY k (s))",
-                "CREATE INDEX k ON middle (v)", "CREATE UNIQUE INDEX k ON middle (s)", "ALTER TABLE middle ADD w INT AS (id), ADD KEY (w)",
-                "ALTER TABLE middle ADD UNIQUE (a, b)", "ALTER TABLE middle RENAME COLUMN v TO w, ADD KEY (w)",
-                "ALTER TABLE isam ENGINE=InnoDB, ADD FOREIGN KEY (id) REFERENCES middle (id) ON DELETE CASCADE",
-                "ALTER TABLE plain ADD SYSTEM VERSIONING", "ALTER TABLE plain ADD FOREIGN KEY (id) REFERENCES middle (id) ON DELETE CASCADE",
+                (
+                    "CREATE TABLE u (p INT, s TEXT UNIQUE, FOREIGN KEY (p) REFERENCES d.`histö-ry` (id) ON DELETE SET NULL ON UPDATE CASCADE)",
+                    "DROP TABLE u"
+                ),
+                (
+                    "CREATE TABLE u (p INT REFERENCES middle (id) ON DELETE CASCADE ON UPDATE CASCADE, s VARCHAR(900), UNIQUE KEY k (s))",
+                    "DROP TABLE u"
+                ),
+                ("CREATE INDEX k ON middle (v)", "DROP INDEX k ON middle"), ("CREATE UNIQUE INDEX k ON middle (s)", "DROP INDEX k ON middle"),
+                ("ALTER TABLE middle ADD w INT AS (id), ADD KEY (w)", "ALTER TABLE middle DROP w"),
+                ("ALTER TABLE middle ADD UNIQUE k (a, b)", "DROP INDEX k ON middle"),
+                ("ALTER TABLE middle MODIFY a VARCHAR(900)", "ALTER TABLE middle MODIFY a VARCHAR(500), DROP KEY a"),
+                ("BEGIN NOT ATOMIC CREATE INDEX k ON middle (v); END", "DROP INDEX k ON middle"),
+                ("ALTER TABLE isam ENGINE=InnoDB, ADD FOREIGN KEY (id) REFERENCES middle (id) ON DELETE CASCADE", "DROP TABLE isam"),
+                ("ALTER TABLE plain ADD SYSTEM VERSIONING", "ALTER TABLE plain DROP SYSTEM VERSIONING"),
+                (
+                    "ALTER TABLE plain ADD CONSTRAINT f FOREIGN KEY (id) REFERENCES middle (id) ON DELETE CASCADE",
+                    "ALTER TABLE plain DROP FOREIGN KEY f"
+                ),
             ]
             let safe = [
                 "CREATE TABLE same (p INT, s TEXT UNIQUE, FOREIGN KEY (p) REFERENCES `histö-ry` (id) ON UPDATE CASCADE ON DELETE CASCADE)",
@@ -151,9 +164,16 @@ extension ClusterTier {
             try Cluster.runWithSchema(["SET NAMES utf8mb4"] + schema) { cluster in
                 let driver = try Driver(cluster.master, database: "d")
                 try driver.run("SET NAMES utf8mb4")
-                for sql in unsafe { try driver.refused(1235, sql) }
+                let isReported = { try cluster.master.status("health").contains("crashes every slave") }
+                for (sql, remedy) in unsafe {
+                    try driver.run(sql)
+                    try waitUntil("health reports \(sql)", isReported)
+                    try driver.run(remedy)
+                    try waitUntil("health is content after \(remedy)") { try !isReported() }
+                }
                 for sql in safe { try driver.run(sql) }
                 try cluster.requireSameEverywhere()
+                #expect(try !isReported())
             }
         }
 

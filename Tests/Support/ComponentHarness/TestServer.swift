@@ -1,7 +1,7 @@
 package import ClusterModel
 import EventLoop
 import Glibc
-import LocalDatabase
+package import LocalDatabase
 package import MariaDBConnector
 package import MariaDBServer
 import Synchronization
@@ -107,6 +107,17 @@ package final class TestServer: Sendable {
             }
         }
         return try result.get()
+    }
+
+    /// Returns a reader that has read the schema. Nothing tells it about later DDL.
+    @LoopActor package func readSchema() async throws -> SchemaReader {
+        let reader: SchemaReader = try await onLoop { SchemaReader($0) }
+        let target: DatabaseTarget = target(setup: [DatabaseServer.administratorSetupSQL])
+        let _: Bool = try await answer { _, done in
+            reader.setTarget(target, isNewRun: true)
+            reader.afterReading { done(true) }
+        }
+        return reader
     }
 
     /// The last transaction in its binlog.

@@ -1,6 +1,7 @@
 import AdminAPI
 import BlockingClient
 import ClusterModel
+import SchemaCatalog
 
 /// Sends row events and savepoints to the master's database, in its open transaction.
 struct RowApplier {
@@ -83,22 +84,19 @@ struct RowApplier {
 
     /// Implicit period columns follow all others.
     private func endColumn(of table: QualifiedName) throws(OperationFailure) -> Int? {
-        guard
-            try target.textValue("SELECT TABLE_TYPE FROM information_schema.TABLES WHERE \(table.catalogCondition)")
-                == "SYSTEM VERSIONED"
-        else { return nil }
-        let expressions: [String] = try target.textColumn(
-            "SELECT GENERATION_EXPRESSION FROM information_schema.COLUMNS WHERE \(table.catalogCondition) ORDER BY ORDINAL_POSITION"
-        )
-        return expressions.firstIndex(of: "ROW END") ?? expressions.count + 1
+        guard let columns = try describe(table).flatMap({ $0.isVersioned ? $0.columns : nil }) else { return nil }
+        return columns.firstIndex { $0.generation == "ROW END" } ?? columns.count + 1
+    }
+
+    private func describe(_ table: QualifiedName) throws(OperationFailure) -> TableDescription? {
+        try target.tables(TableQuery(where: table.catalogCondition, [.columns])).first
     }
 
     /// Without a key, the server compares all columns to find a row. It computes a virtual one with its own time zone and
     /// settings, and so can miss a row that it has.
     private func searchesByVirtualColumn(_ table: QualifiedName) throws(OperationFailure) -> Bool {
-        try target.textValue(
-            "SELECT MAX(EXTRA LIKE 'VIRTUAL GENERATED%') AND NOT MAX(COLUMN_KEY = 'PRI') FROM information_schema.COLUMNS WHERE \(table.catalogCondition)"
-        ) == "1"
+        let columns: [TableDescription.Column] = try describe(table)?.columns ?? []
+        return columns.contains(where: \.isVirtual) && !columns.contains(where: \.isInPrimaryKey)
     }
 
     static func recopyAdvice(_ table: QualifiedName) -> String { "run ddbnode import recopy --table \(table)" }

@@ -36,10 +36,11 @@ import MariaDBConnector
 
     let control: ControlConnection
     let unlogged: ControlConnection
+    let schema: SharedSchema
 
     /// - Parameter opensMemoryTables: pass true on a slave. The server would otherwise log a TRUNCATE on each MEMORY table's first use.
     package func createNodeTables(opensMemoryTables: Bool, done: @escaping LocalDatabase.ResultHandler<Void>) {
-        runUnlogged(Self.createTableStatements + Self.publicGrantStatements + (opensMemoryTables ? [MemoryTables.openAllTablesSQL] : []), done)
+        runUnlogged(Self.createTableStatements + Self.publicGrantStatements + (opensMemoryTables ? [MemoryTables.openingSQL(schema)] : []), done)
     }
 
     /// Restores the accounts that the server was started with. If `replacing` is false, they are not dropped, so clients keep their privileges.

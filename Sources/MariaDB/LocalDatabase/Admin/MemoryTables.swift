@@ -2,6 +2,7 @@ import ClusterModel
 package import EventLoop
 package import MariaDBConnector
 package import NodeLogging
+import SchemaCatalog
 
 /// Keeps `ENGINE=MEMORY` tables consistent, although a restart empties them on one node only.
 ///
@@ -16,28 +17,11 @@ package import NodeLogging
     /// A short delay lets one rewrite serve several nodes that restart at the same time.
     private static let startDelayMs = 200
 
-    private static let listTablesSQL = """
-        SELECT CONCAT('`', REPLACE(TABLE_SCHEMA, '`', '``'), '`.`', REPLACE(TABLE_NAME, '`', '``'), '`') AS name, TABLE_SCHEMA, TABLE_NAME \
-        FROM information_schema.TABLES t \
-        WHERE ENGINE = 'MEMORY' AND TABLE_TYPE = 'BASE TABLE'
-        """
-
-    /// Opens every MEMORY table, skipping those that fail. The server logs a TRUNCATE when it first opens one.
-    static let openAllTablesSQL = """
-        BEGIN NOT ATOMIC DECLARE CONTINUE HANDLER FOR SQLEXCEPTION BEGIN END; \
-        FOR each_table IN (\(listTablesSQL)) DO EXECUTE IMMEDIATE CONCAT('DO (SELECT COUNT(*) FROM ', each_table.name, ' USE INDEX () WHERE 0)'); END FOR; END
-        """
-
-    /// Excludes tables with INSERT triggers, which would fire again for each rewritten row.
-    private static let listRewritableTablesSQL = """
-        \(listTablesSQL) AND NOT EXISTS (SELECT 1 FROM information_schema.TRIGGERS g WHERE g.EVENT_OBJECT_SCHEMA = t.TABLE_SCHEMA \
-        AND g.EVENT_OBJECT_TABLE = t.TABLE_NAME AND g.EVENT_MANIPULATION = 'INSERT')
-        """
-
     private static let temporaryTableName = "ddbnode.memory_rows"
 
     private let loop: EventLoop
     private let log: NodeLog
+    private let schema: SchemaReader
     private let isServingMaster: @LoopActor () -> Bool
     private let isChangingMaster: @LoopActor () -> Bool
     /// A dedicated connection, because the rewrite may have to wait for a table that a client has locked.
@@ -46,13 +30,22 @@ package import NodeLogging
     /// A switchover must wait for this, because the old master could not roll the rewrite back.
     package private(set) var isRewriting: Bool = false
 
-    package init(_ loop: EventLoop, log: NodeLog, isServingMaster: @escaping @LoopActor () -> Bool, isChangingMaster: @escaping @LoopActor () -> Bool)
-    {
+    package init(
+        _ loop: EventLoop, _ schema: SchemaReader, log: NodeLog, isServingMaster: @escaping @LoopActor () -> Bool,
+        isChangingMaster: @escaping @LoopActor () -> Bool
+    ) {
         self.loop = loop
         self.log = log
+        self.schema = schema
         connection = ControlConnection(loop)
         self.isServingMaster = isServingMaster
         self.isChangingMaster = isChangingMaster
+    }
+
+    /// Returns SQL that opens every MEMORY table, skipping those that fail. The server logs a TRUNCATE when it first opens one.
+    static func openingSQL(_ schema: SharedSchema) -> String {
+        let reads: [String] = schema.objects(with: .memory).map { "DO (SELECT COUNT(*) FROM \($0.name.quoted) USE INDEX () WHERE 0); " }
+        return "BEGIN NOT ATOMIC DECLARE CONTINUE HANDLER FOR SQLEXCEPTION BEGIN END; \(reads.joined())END"
     }
 
     /// On a master, replicates the contents of its MEMORY tables to all nodes.
@@ -68,33 +61,36 @@ package import NodeLogging
         guard !isChangingMaster() else { return scheduleRewrite(after: Self.startDelayMs) }
         guard !isRewriting else { return scheduleRewrite(after: Self.retryDelayMs) }
         isRewriting = true
-        // After a restart of this database, opening the tables truncates them on all nodes, including the tables that are not rewritten.
-        connection.query(Self.openAllTablesSQL) { [weak self] _ in
-            self?.connection.query(Self.listRewritableTablesSQL) { [weak self] result in
-                switch result {
-                case .success(let tables): self?.rewriteTables(tables.rows.map { $0.map { $0 ?? "" } }[...])
-                case .failure(let error): self?.finishRewrite("\(error)")
-                }
-            }
+        schema.afterReading { [self] in
+            guard schema.hasListedTables else { return finishRewrite("the tables are not known") }
+            // An INSERT trigger would fire again for each rewritten row.
+            let tables: [ObjectName] = schema.shared.objects(with: .memory).filter { !$0.traits.contains(.hasInsertTrigger) }.map(\.name)
+            // After a restart of this database, opening the tables truncates them on all nodes, including the tables that are not rewritten.
+            connection.query(Self.openingSQL(schema.shared)) { [weak self] _ in self?.rewriteTables(tables[...]) }
         }
     }
 
-    /// - Parameter tables: rows of `listTablesSQL`.
-    private func rewriteTables(_ tables: ArraySlice<[String]>) {
-        guard let row = tables.first, case let table = row[0] else { return finishRewrite(nil) }
+    private func rewriteTables(_ tables: ArraySlice<ObjectName>) {
+        guard let name = tables.first, case let table = name.quoted else { return finishRewrite(nil) }
         // `*` would omit invisible columns.
         let listColumns: String = """
             SET @columns = (SELECT GROUP_CONCAT('`', REPLACE(COLUMN_NAME, '`', '``'), '`' ORDER BY ORDINAL_POSITION) FROM information_schema.COLUMNS \
-            WHERE TABLE_SCHEMA = \(Quoting.stringLiteral(row[1])) AND TABLE_NAME = \(Quoting.stringLiteral(row[2])))
+            WHERE \(SchemaScope.table(name).condition()))
             """
         func withColumns(_ before: String, _ after: String) -> String {
             "EXECUTE IMMEDIATE CONCAT(\(Quoting.stringLiteral(before)), @columns, \(Quoting.stringLiteral(after)))"
         }
+        // DDL may have given the table another engine before it was locked.
+        let requireMemory: String = """
+            IF NOT EXISTS (SELECT 1 FROM information_schema.TABLES WHERE \(SchemaScope.table(name).condition()) AND ENGINE = 'MEMORY') \
+            THEN SIGNAL SQLSTATE '45000' SET MESSAGE_TEXT = 'it has been altered'; END IF
+            """
         // Row order and AUTO_INCREMENT values are preserved. The index hint fails on a view, which would run a client's functions with the
         // node's privileges.
         let statements = [
             "SET SESSION lock_wait_timeout=1, sql_mode='NO_AUTO_VALUE_ON_ZERO', check_constraint_checks=0", "LOCK TABLES \(table) WRITE",
-            listColumns, withColumns("CREATE OR REPLACE TEMPORARY TABLE \(Self.temporaryTableName) SELECT ", " FROM \(table) USE INDEX ()"),
+            requireMemory, listColumns,
+            withColumns("CREATE OR REPLACE TEMPORARY TABLE \(Self.temporaryTableName) SELECT ", " FROM \(table) USE INDEX ()"),
             "TRUNCATE TABLE \(table)", withColumns("INSERT INTO \(table) (", ") SELECT * FROM \(Self.temporaryTableName)"),
         ]
         connection.runInOrder(statements) { [weak self] result in

@@ -1,7 +1,7 @@
 package import ClusterModel
 package import EventLoop
 import MariaDBConnector
-import MySQLProtocol
+import SchemaCatalog
 import StatementGate
 
 /// Operations on the server's replica threads, which apply the node's journal.
@@ -17,6 +17,7 @@ import StatementGate
     }
 
     let control: ControlConnection
+    let schema: SchemaReader
 
     /// Makes the server replicate from a loopback port.
     ///
@@ -72,8 +73,7 @@ import StatementGate
 
     /// - Parameter table: the database and the table, joined by a dot and unquoted.
     package func isMemoryTable(_ table: String, done: @escaping @LoopActor (Bool) -> Void) {
-        let sql = "SELECT COUNT(*) FROM information_schema.TABLES WHERE ENGINE = 'MEMORY' AND CONCAT(TABLE_SCHEMA, '.', TABLE_NAME) = "
-        control.query(sql + SQLText.hexLiteral(Array(table.utf8))) { done((try? $0.get().firstField) == "1") }
+        schema.afterReading { done(schema.shared.objects(with: .memory).contains { "\($0.name.database).\($0.name.name)" == table }) }
     }
 
     /// Durably records the position of a snapshot that has just been loaded into the server.

@@ -1,21 +1,6 @@
 import ClusterModel
 package import MariaDBConnector
-
-package struct SequenceName: Hashable, Sendable {
-    package let database: String
-    package let name: String
-
-    package init(database: String, name: String) {
-        self.database = database
-        self.name = name
-    }
-
-    /// Reads the first two fields of a row of `SequenceMarks.listSQL` or `SequenceMarks.selectSQL`.
-    package init(_ row: [String?]) { self.init(database: row[0] ?? "", name: row[1] ?? "") }
-
-    fileprivate var literals: String { "\(Quoting.stringLiteral(database)), \(Quoting.stringLiteral(name))" }
-    fileprivate var sql: String { "\(Quoting.identifier(database)).\(Quoting.identifier(name))" }
-}
+package import SchemaCatalog
 
 /// The first value of a sequence that the master has not put into its cache.
 package struct SequenceMark: Equatable, Sendable {
@@ -57,35 +42,33 @@ package enum SequenceMarks {
         round BIGINT UNSIGNED NOT NULL, PRIMARY KEY (db, name)) ENGINE=InnoDB
         """
     package static let selectSQL: String = "SELECT db, name, next_value, round FROM ddbnode.sequences"
-    package static let listSQL: String = """
-        SELECT TABLE_SCHEMA, TABLE_NAME FROM information_schema.TABLES WHERE TABLE_TYPE = 'SEQUENCE' \
-        AND TABLE_SCHEMA NOT IN ('mysql', 'information_schema', 'performance_schema', 'sys')
-        """
 
     /// Returns the marks in the result of `selectSQL`.
-    package static func marks(_ rows: [[String?]]) -> [SequenceName: SequenceMark] {
-        var marks: [SequenceName: SequenceMark] = [:]
-        for row in rows { marks[SequenceName(row)] = SequenceMark(row) }
+    package static func marks(_ rows: [[String?]]) -> [ObjectName: SequenceMark] {
+        var marks: [ObjectName: SequenceMark] = [:]
+        for row in rows { marks[ObjectName(row)] = SequenceMark(row) }
         return marks
     }
 
     /// The query fails instead of waiting for a lock. Its result does not depend on `character_set_results` or `sql_select_limit`.
-    package static func stateSQL(_ sequence: SequenceName) -> String {
+    package static func stateSQL(_ sequence: ObjectName) -> String {
         let columns: [String] = ["increment", "next_not_cached_value", "cycle_count"].map { "CAST(`\($0)` AS BINARY)" }
-        return "SET STATEMENT lock_wait_timeout=0 FOR SELECT \(columns.joined(separator: ", ")) FROM \(sequence.sql) LIMIT 1"
+        return "SET STATEMENT lock_wait_timeout=0 FOR SELECT \(columns.joined(separator: ", ")) FROM \(sequence.quoted) LIMIT 1"
     }
 
     /// Returns the statements that turn the table's rows from `old` into `new`.
-    package static func storeSQL(_ new: [SequenceName: SequenceMark], over old: [SequenceName: SequenceMark]) -> [String] {
-        let changed: [String] = new.filter { old[$0.key] != $0.value }.map { "(\($0.key.literals), \($0.value.value), \($0.value.round))" }
-        let gone: [String] = old.keys.filter { new[$0] == nil }.map { "(\($0.literals))" }
+    package static func storeSQL(_ new: [ObjectName: SequenceMark], over old: [ObjectName: SequenceMark]) -> [String] {
+        let changed: [String] = new.filter { old[$0.key] != $0.value }.map { "(\(literals($0.key)), \($0.value.value), \($0.value.round))" }
+        let gone: [String] = old.keys.filter { new[$0] == nil }.map { "(\(literals($0)))" }
         return (changed.isEmpty ? [] : ["REPLACE INTO ddbnode.sequences VALUES \(changed.joined(separator: ", "))"])
             + (gone.isEmpty ? [] : ["DELETE FROM ddbnode.sequences WHERE (db, name) IN (\(gone.joined(separator: ", ")))"])
     }
 
+    private static func literals(_ name: ObjectName) -> String { "\(Quoting.stringLiteral(name.database)), \(Quoting.stringLiteral(name.name))" }
+
     /// The server ignores a mark that the sequence has passed.
-    static func advanceSQL(_ sequence: SequenceName, to mark: SequenceMark) -> String {
-        "DO SETVAL(\(sequence.sql), \(mark.value), 0, \(mark.round))"
+    static func advanceSQL(_ sequence: ObjectName, to mark: SequenceMark) -> String {
+        "DO SETVAL(\(sequence.quoted), \(mark.value), 0, \(mark.round))"
     }
 }
 

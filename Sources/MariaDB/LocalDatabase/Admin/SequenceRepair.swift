@@ -2,6 +2,7 @@ import ClusterModel
 package import EventLoop
 import MariaDBConnector
 package import NodeLogging
+import SchemaCatalog
 
 /// Advances sequences past the values that an earlier master may have given out, before a database takes clients' writes.
 ///
@@ -11,21 +12,22 @@ package import NodeLogging
 @LoopActor package struct SequenceRepair {
     private typealias Rows = [[String?]]
 
-    /// The condition on `information_schema.COLUMNS c` for a column whose default may draw values that are not logged.
-    nonisolated static let columnCondition: String = """
-        c.COLUMN_DEFAULT LIKE '%nextval(`%' AND c.TABLE_SCHEMA NOT IN ('mysql', 'information_schema', 'performance_schema', 'sys') \
-        AND (EXISTS (SELECT 1 FROM mysql.proc WHERE db <> 'sys' AND type <> 'PROCEDURE') \
-        OR EXISTS (SELECT 1 FROM information_schema.TRIGGERS WHERE TRIGGER_SCHEMA <> 'sys') \
-        OR (c.TABLE_SCHEMA, c.TABLE_NAME) IN (SELECT UNIQUE_CONSTRAINT_SCHEMA, REFERENCED_TABLE_NAME FROM information_schema.REFERENTIAL_CONSTRAINTS))
-        """
-    /// The condition for a default that is nothing but the sequence's value, as the server prints it.
-    nonisolated static let repairableCondition: String = "c.COLUMN_DEFAULT REGEXP '^nextval[(]`([^`]|``)+`[.]`([^`]|``)+`[)]$'"
+    /// A column whose default may draw values that are not logged.
+    struct UnloggedDefault {
+        let table: ObjectName
+        let column: TableDescription.Column
 
-    /// An explicit value at the end of an integer type is a sentinel. A sequence that followed it would make every insert fail.
-    private static let magnitudeMaxSQL: String = """
-        FLOOR(0.99 * POW(2, IFNULL(ELT(FIELD(DATA_TYPE, 'tinyint', 'smallint', 'mediumint', 'int'), 8, 16, 24, 32) \
-        - (COLUMN_TYPE NOT LIKE '%unsigned%'), 63)))
-        """
+        /// The quoted name, if the default is nothing but the sequence's value.
+        var sequence: Substring? { column.defaultExpression.wholeMatch(of: /nextval\((`(?:[^`]|``)+`\.`(?:[^`]|``)+`)\)/)?.1 }
+
+        /// An explicit value at the end of an integer type is a sentinel. A sequence that followed it would make every insert fail.
+        var magnitudeMax: UInt64 {
+            let bits: Int? = ["tinyint": 8, "smallint": 16, "mediumint": 24, "int": 32][column.type]
+            return UInt64(0.99 * Double(UInt64(1) << (bits.map { column.fullType.contains("unsigned") ? $0 : $0 - 1 } ?? 63)))
+        }
+    }
+
+    private static let numericTypes: Set<String> = ["tinyint", "smallint", "mediumint", "int", "bigint", "decimal", "float", "double", "bit"]
 
     private let database: LocalDatabase
     private let log: NodeLog
@@ -38,30 +40,40 @@ package import NodeLogging
     /// Health reports a failure, which does not stop the node, because most columns have a key that refuses a repeated value.
     package func run(_ done: @escaping @LoopActor () -> Void) {
         database.sequenceProblem = nil
-        query(SequenceMarks.listSQL) { found in
-            database.sequences = database.sequenceProblem == nil ? found.map(SequenceName.init) : nil
-            guard database.sequences != [] else { return done() }
+        database.schema.afterReading {
+            guard database.schema.hasListedTables else {
+                report("the sequences are not known", statement: "-")
+                return done()
+            }
+            guard database.schema.shared.traits.contains(.sequence) else { return done() }
             query(SequenceMarks.selectSQL, mayBeMissing: true) { advance(Array(SequenceMarks.marks($0))[...], done) }
         }
     }
 
-    private func advance(_ marks: ArraySlice<(key: SequenceName, value: SequenceMark)>, _ done: @escaping @LoopActor () -> Void) {
+    static func findUnloggedDefaults(_ schema: SharedSchema, on connection: ControlConnection, done: @escaping ([UnloggedDefault]) -> Void) {
+        let all: [UnloggedDefault] = schema.objects(with: .drawsByDefault).flatMap { table in
+            table.drawingColumns.map { UnloggedDefault(table: table.name, column: $0) }
+        }
+        guard !all.isEmpty, schema.traits.isDisjoint(with: [.function, .hasTrigger]) else { return done(all) }
+        connection.query(CascadeGraph.foreignKeysSQL) { result in
+            let parents: Set<ObjectName>? = (try? result.get()).map { CascadeGraph($0.rows).parents }
+            done(all.filter { parents?.contains($0.table) ?? true })
+        }
+    }
+
+    private func advance(_ marks: ArraySlice<(key: ObjectName, value: SequenceMark)>, _ done: @escaping @LoopActor () -> Void) {
         if let (sequence, mark) = marks.first {
             return query(SequenceMarks.advanceSQL(sequence, to: mark), mayBeMissing: true) { _ in advance(marks.dropFirst(), done) }
         }
-        let columns = """
-            SELECT TABLE_SCHEMA, TABLE_NAME, COLUMN_NAME, COLUMN_DEFAULT, NUMERIC_PRECISION, \(Self.magnitudeMaxSQL) \
-            FROM information_schema.COLUMNS c WHERE \(Self.repairableCondition) AND \(Self.columnCondition)
-            """
-        query(columns) { repair($0[...], done) }
+        Self.findUnloggedDefaults(database.schema.shared, on: database.control) { repair($0[...], done) }
     }
 
-    private func repair(_ columns: Rows.SubSequence, _ done: @escaping @LoopActor () -> Void) {
-        guard let row = columns.first else { return done() }
-        let table = "\(Quoting.identifier(row[0] ?? "")).\(Quoting.identifier(row[1] ?? ""))"
-        let value = row[4] == nil ? "CAST(\(Quoting.identifier(row[2] ?? "")) AS SIGNED)" : Quoting.identifier(row[2] ?? "")
-        let sequence = (row[3] ?? "").dropFirst("nextval(".count).dropLast()
-        let next: @LoopActor (Rows) -> Void = { _ in repair(columns.dropFirst(), done) }
+    private func repair(_ defaults: ArraySlice<UnloggedDefault>, _ done: @escaping @LoopActor () -> Void) {
+        guard let unlogged = defaults.first else { return done() }
+        let next: @LoopActor (Rows) -> Void = { _ in repair(defaults.dropFirst(), done) }
+        guard let sequence = unlogged.sequence else { return next([]) }
+        let (table, column): (String, String) = (unlogged.table.quoted, Quoting.identifier(unlogged.column.name))
+        let value: String = Self.numericTypes.contains(unlogged.column.type) ? column : "CAST(\(column) AS SIGNED)"
         // A sequence that cycles repeats its values by design.
         let stateSQL = """
             SELECT increment < 0, next_not_cached_value, IF(increment < 0, minimum_value, maximum_value), \
@@ -71,7 +83,7 @@ package import NodeLogging
         query(stateSQL) {
             guard let state = $0.first, let first = state[1], let end = state[2], let cached = state[3] else { return next([]) }
             let (function, limit, range) = state[0] == "1" ? ("MIN", "GREATEST", "\(end) AND \(first)") : ("MAX", "LEAST", "\(first) AND \(end)")
-            let condition = "\(value) BETWEEN \(range) AND \(value) BETWEEN -\(row[5] ?? "0") AND \(row[5] ?? "0")"
+            let condition = "\(value) BETWEEN \(range) AND \(value) BETWEEN -\(unlogged.magnitudeMax) AND \(unlogged.magnitudeMax)"
             // The default may have filled the cache, from which any statement may then have drawn.
             query("SELECT \(limit)(CAST(\(function)(\(value)) AS DECIMAL(20)) + \(cached), \(end)) FROM \(table) WHERE \(condition)") {
                 guard let last = $0.first?[0] else { return next([]) }
@@ -83,13 +95,15 @@ package import NodeLogging
 
     private func query(_ sql: String, mayBeMissing: Bool = false, _ done: @escaping @LoopActor (Rows) -> Void) {
         database.control.query("SET STATEMENT sql_log_bin=0, sql_mode='', max_statement_time=10, lock_wait_timeout=2 FOR " + sql) { result in
-            if case .failure(let error) = result, !mayBeMissing || !error.isMissingSequence {
-                log.error("a sequence could not be advanced, and may repeat values", ["statement": sql, "error": "\(error)"])
-                database.sequenceProblem =
-                    "A sequence may repeat values, because this master could not advance it (\(error)): the log has the "
-                    + "statement. Advance the sequence with SETVAL(); the next change of master or restart checks again."
-            }
+            if case .failure(let error) = result, !mayBeMissing || !error.isMissingSequence { report("\(error)", statement: sql) }
             done((try? result.get())?.rows ?? [])
         }
+    }
+
+    private func report(_ error: String, statement: String) {
+        log.error("a sequence could not be advanced, and may repeat values", ["statement": statement, "error": error])
+        database.sequenceProblem =
+            "A sequence may repeat values, because this master could not advance it (\(error)): the log has the "
+            + "statement. Advance the sequence with SETVAL(); the next change of master or restart checks again."
     }
 }

@@ -54,18 +54,21 @@ package import NodeLogging
         return "This node's database cannot read \(names)\(more): run .rebuild on it, after .switchover if it is the master, or REPAIR TABLE."
     }
 
-    /// Sets the database to check, and requests a full scan. Nil means that the database is down.
-    package func setTarget(_ new: DatabaseTarget?, afterCrash: Bool = false) {
+    /// Sets the database to check. Nil means that it is down.
+    ///
+    /// - Parameter isNewRun: whether the database has started since the last target was set, which requires a full scan.
+    package func setTarget(_ new: DatabaseTarget?, isNewRun: Bool, afterCrash: Bool) {
         generation += 1
         target = new
         // The short timeout skips a table that another session has locked.
         target?.setupStatements.append("SET SESSION lock_wait_timeout=1")
+        isScanDue = isScanDue || isRunning || isNewRun
         isRunning = false
-        isScanDue = true
+        connection.setTarget(nil)
+        guard isNewRun else { return }
         hasScanned = false
         isAfterCrash = afterCrash
         damagedTables = []
-        connection.setTarget(nil)
     }
 
     /// Call this when a client's statement has failed on a damaged table.

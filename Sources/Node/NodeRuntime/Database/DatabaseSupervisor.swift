@@ -14,14 +14,14 @@ import SessionRuntime
 
 /// Brings the database from "accepts connections" to "serves clients", each time that it comes up.
 ///
-///     up ─► version and settings checked ─► own tables created ─► existing data checked ─► configured by the role ─► open for clients
+///     up ─► version and settings checked ─► schema read ─► own tables created ─► existing data checked ─► configured by the role ─► open for clients
 @LoopActor final class DatabaseSupervisor {
     private static let retryMs = 500
 
     /// Statements wait for a new master only if this is true. Before the node has first served clients, they fail at once.
     private(set) var hasServedClients = false
     private(set) var version = "-"
-    private(set) lazy var memoryTables = MemoryTables(context.loop, log: context.log) { [unowned self] in
+    private(set) lazy var memoryTables = MemoryTables(context.loop, database.schema, log: context.log) { [unowned self] in
         node.roles.isMaster && isServing && !context.isStopping
     } isChangingMaster: { [unowned self] in
         node.roles.isChangingMaster
@@ -29,6 +29,7 @@ import SessionRuntime
     private(set) lazy var clusterSettings = ClusterSettingsKeeper(context, delegate: self)
     private(set) lazy var driftMonitor: DatabaseWatch = DatabaseWatch(node, self)
     private let tableCheck: TableCheck
+    private let cascadeCheck: CascadeCheck
     private unowned let node: any NodeServices
     private let context: NodeContext
     private let onHalted: () -> Void
@@ -54,6 +55,7 @@ import SessionRuntime
         context = node.context
         sandboxProblem = context.database.isPrivate && !context.isWitness ? Sandbox.ownershipProblem(in: context.directory.path) : nil
         tableCheck = TableCheck(node.context.loop, log: node.context.log)
+        cascadeCheck = CascadeCheck(context.loop, context.database.schema)
     }
 
     private var database: LocalDatabase { context.database }
@@ -62,8 +64,14 @@ import SessionRuntime
     var isServing: Bool { blockingError == nil }
     var notReady: ReplyError? { blockingError.map { node.roles.current.activeRole?.notReady ?? $0 } }
     var healthProblems: [String?] {
-        [ownTablesProblem, sandboxProblem, tableCheck.healthProblem, clusterSettings.healthProblem, node.clientAccess.defaultsProblem]
-            + (node.roles.isMaster ? [crashProblem, database.sequenceProblem] : [])
+        [ownTablesProblem, sandboxProblem, tableCheck.healthProblem, schemaProblem, clusterSettings.healthProblem, node.clientAccess.defaultsProblem]
+            + (node.roles.isMaster ? [crashProblem, database.sequenceProblem, cascadeCheck.problem] : [])
+    }
+
+    private var schemaProblem: String? {
+        database.schema.failure.flatMap {
+            $0.lostConnection ? nil : "This node cannot read the definitions of tables or routines (\($0.messageText)): see mariadb.log."
+        }
     }
 
     /// Only a master that no other node could replace serves with this problem.
@@ -92,6 +100,7 @@ import SessionRuntime
         driftMonitor.tick()
         if node.clients.sharedState.consumeTableDamage() { tableCheck.requestScanAfterDamage() }
         if isServing { tableCheck.runDueChecks() }
+        if isServing, node.roles.isMaster { cascadeCheck.runIfDue() }
     }
 
     // MARK: Server events
@@ -104,7 +113,6 @@ import SessionRuntime
             // Without another copy, a restart is the operator's way to end a report. If that cannot be stored, the report stays.
             if context.membership.configuration.members.count == 1 { try? context.replicationLog.crashRecovery.databaseReconciled() }
             context.replicationLog.crashRecovery.databaseStarted()
-            node.clientAccess.databaseStarted()
             connect(to: database.administratorTarget)
             checkServer()
         case .down(let reason):
@@ -132,7 +140,10 @@ import SessionRuntime
         memoryTables.connection.setTarget(target)
         clusterSettings.setTarget(target)
         database.probe.setTarget(target)
-        tableCheck.setTarget(target, afterCrash: database.server?.startedAfterCrash ?? false)
+        cascadeCheck.connection.setTarget(target)
+        let isNewRun: Bool = target != nil && database.server?.hasResumed != true
+        database.schema.setTarget(target, isNewRun: isNewRun)
+        tableCheck.setTarget(target, isNewRun: isNewRun, afterCrash: database.server?.startedAfterCrash ?? false)
         node.clientAccess.setAdministratorTarget(by: target)
     }
 
@@ -145,6 +156,23 @@ import SessionRuntime
     func disconnect(_ error: ReplyError) {
         blockClients(error)
         connect(to: nil)
+    }
+
+    /// Ends a former master's use of its database. It is killed, so that no commit that waits for a quorum can complete, unless it can
+    /// be shown to have none.
+    ///
+    /// - Parameter position: in a planned change, the end of the log that a quorum has.
+    func fence(keepingServerAt position: Position?) {
+        guard let position else { return database.server?.halt(killing: true) ?? () }
+        Demotion.run(database, at: position, serverID: WriterID.nonMasterServerID(context.id)) { [self] problem in
+            guard !context.isStopping, node.roles.isFencingDatabase else { return }
+            guard let problem else {
+                database.pendingDDL?.databaseEnded(cleanly: true)
+                return database.server?.suspend() ?? ()
+            }
+            context.log.warning("the former master's database restarts", ["why": problem])
+            fence(keepingServerAt: nil)
+        }
     }
 
     func stop(killing: Bool) {
@@ -197,7 +225,16 @@ import SessionRuntime
             nextStep { [self] error in
                 if let error { return retryPreparation("the cluster settings can't be read: \(error)") }
                 node.importKeeper.readPhase()
-                node.clientAccess.loadDefaults(nextStep { [self] error in if let error { retryPreparation("\(error)") } else { createOwnTables() } })
+                node.clientAccess.loadDefaults(nextStep { [self] error in if let error { retryPreparation("\(error)") } else { readSchema() } })
+            })
+    }
+
+    private func readSchema() {
+        database.schema.afterReading(
+            nextStep { [self] in
+                // A slave must know its MEMORY tables before anything opens one.
+                guard let error = database.schema.failure, !database.schema.hasListedTables else { return createOwnTables() }
+                retryPreparation("the tables can't be listed: \(error)")
             })
     }
 

@@ -251,15 +251,16 @@ extension RoleController: ElectionDelegate {
         case .master(let master):
             let untouched = master.replicaStillSlave
             let touched = master.replicaBeingPromoted
+            let isPlanned: Bool = roles.isSwitchingOver && touched == nil && master.hasNoPendingCommits && context.probe.healthProblem == nil
+            let logEnd: Position = master.logEnd
             master.stop()
             touched?.close()
             retainFormerRole(master)
-            if let untouched { follow(untouched) } else { fenceDatabase(why) }
+            if let untouched { follow(untouched) } else { fenceDatabase(why, keepingServerAt: isPlanned ? logEnd : nil) }
         }
     }
 
-    /// Kills the database, so that no commit that waits for a quorum can complete. The database then restarts with a slave's settings.
-    private func fenceDatabase(_ why: StepDownReason) {
+    private func fenceDatabase(_ why: StepDownReason, keepingServerAt position: Position?) {
         roles.fencingBegan()
         context.replicationLog.detachJournal()
         database.disconnect(ReplyError(.notReady, "node \(context.id) is no longer master (\(why.reason)); try again shortly"))
@@ -268,7 +269,7 @@ extension RoleController: ElectionDelegate {
         // Publish now, so that sessions know the reason before their database connections break. The usual publication at the end of this
         // event loop iteration could be delayed by syncing the new epoch to disk.
         node.clients.publishNow()
-        context.database.server?.halt(killing: true)
+        database.fence(keepingServerAt: position)
     }
 }
 

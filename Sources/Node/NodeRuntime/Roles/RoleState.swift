@@ -29,7 +29,7 @@ import SystemIO
     private(set) var current: NodeRole = .none { didSet { onChange() } }
     /// How often the node has become master or stopped being master.
     private(set) var roleChangeCount: Int = 0 { didSet { onChange() } }
-    /// Whether a former master's database is being killed, so that it can restart with a slave's settings.
+    /// Whether a former master's database is being killed or demoted, so that it can continue as a slave's.
     private(set) var isFencingDatabase: Bool = false
     var isSwitchingOver: Bool = false { didSet { onChange() } }
     var promotion: Promotion?

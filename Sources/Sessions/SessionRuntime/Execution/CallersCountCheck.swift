@@ -1,4 +1,5 @@
 import ClusterModel
+import SchemaCatalog
 import SessionMachine
 import StatementGate
 
@@ -12,7 +13,7 @@ struct CallersCountCheck {
     static func isNeeded(for statement: LocalStatement, _ scope: SessionScope) -> Bool {
         statement.countsReadByRoutines == nil && statement.statement.mayCallRoutine
             && (statement.options.pinnedValues != nil || statement.transactionIDPlan != nil || mayMissCounts(statement.options, scope))
-            && !(scope.environment.role == .master && scope.environment.hasNoCountReaders())
+            && !scope.environment.hasNoCountReaders
     }
 
     /// Whether the session's connection may lack a count of its earlier statements.
@@ -45,20 +46,15 @@ struct CallersCountCheck {
         _ counts: ArraySlice<EarlierCounts>, _ statement: Statement, found: EarlierCounts, _ done: @escaping (EarlierCounts) -> Void
     ) {
         guard let count = counts.first else { return done(found) }
-        scope.environment.objects(reaching: .callersCount(count)) { readers in
-            guard lease.isActive else { return }
-            findReads(counts.dropFirst(), statement, found: mayRead(count, statement, through: readers) ? found.union(count) : found, done)
-        }
-    }
-
-    private func mayRead(_ count: EarlierCounts, _ statement: Statement, through readers: ObjectNames?) -> Bool {
-        guard readers?.isEmpty != true else { return false }
         let opening: ProgramOpening? = ProgramOpening(statement.sql, isRequest: true, for: count, mode: mode)
-        if readers?.mayBeNamed(by: opening?.calledNames) == true { return true }
-        // Most writes call nothing, so unknown names stop only a statement in which the gate has seen a call.
+        // Most writes call nothing, so unknown routines stop only a statement in which the gate has seen a call.
         let kind: Classification = statement.classification
         let hasCall: Bool = !kind.sessionFacts.isDisjoint(with: [.callsRoutine, .callsFunction]) || kind.classes.contains(.opaque)
-        return hasCall && (readers == nil || opening?.runsDynamicSQL == true)
+        let called: Set<String>? = hasCall && opening?.runsDynamicSQL == true ? nil : opening?.calledNames
+        let text: Mentions = statement.mentions(called, in: scope.localState.database)
+        scope.environment.check(text, reaches: SchemaTraits(reading: count), along: .inheriting(count)) { isRead in
+            if lease.isActive { findReads(counts.dropFirst(), statement, found: isRead ?? hasCall ? found.union(count) : found, done) }
+        }
     }
 }
 

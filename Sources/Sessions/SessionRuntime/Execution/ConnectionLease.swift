@@ -78,12 +78,17 @@ final class ConnectionLease {
         connection.execute(Array("COMMIT AND NO CHAIN NO RELEASE".utf8), CommitSink(done))
     }
 
-    /// Calls `done` with nil once a quorum has the position, or with an error after `replication.ackTimeoutMs`.
+    /// Calls `done` with nil once a quorum has the position, or with an error after `replication.ackTimeoutMs` without progress.
     func awaitQuorum(_ position: Position, done: @escaping (ReplyError?) -> Void) {
         guard environment.commitsWaitForQuorum, environment.appliedPosition.value < position else { return done(nil) }
-        let timeoutMs = environment.settings.replication.ackTimeoutMs
+        let (timeoutMs, progress): (Int, Int) = (environment.settings.replication.ackTimeoutMs, environment.appliedPosition.quorumProgress)
         quorumWait = environment.appliedPosition.wait(for: position, milliseconds: timeoutMs, on: environment.loop) { [self] isHeld in
             quorumWait = nil
+            if !isHeld, environment.commitsWaitForQuorum, environment.appliedPosition.quorumLimit ?? position < position,
+                progress != environment.appliedPosition.quorumProgress
+            {
+                return awaitQuorum(position, done: done)
+            }
             done(isHeld ? nil : noQuorumError(position))
         }
     }
@@ -108,18 +113,19 @@ final class ConnectionLease {
         return ReplyError(.noQuorum, message + (hadState ? state : ""))
     }
 
-    /// Calls `timedOut` if one commit of the statement has waited for a quorum for `replication.ackTimeoutMs`. A statement that merely
-    /// runs long, or a routine that commits many times, does not time out.
+    /// Calls `timedOut` if one commit of the statement has waited for `replication.ackTimeoutMs` for a quorum that makes no progress. A
+    /// statement that merely runs long, or a routine that commits many times, does not time out.
     ///
     /// - Parameter seen: the position that the commit was first seen to wait for, and the number of checks that saw it since.
     func scheduleCommitTimeoutCheck(elapsedMs: Int = 0, seen: (position: Position, checks: Int)? = nil, timedOut: @escaping (Position) -> Void) {
+        let progress: Int = environment.appliedPosition.quorumProgress
         commitCheckTimer = environment.loop.after(milliseconds: Self.commitCheckIntervalMs(environment) - elapsedMs) { [self] in
             let state = "(SELECT state FROM information_schema.processlist WHERE id=\(connection.connectionID))"
             environment.administratorConnection.query("SELECT \(state) AS state, @@GLOBAL.gtid_binlog_pos AS binlog") { [self] result in
                 guard commitCheckTimer != nil else { return }
                 guard case .success(let found) = result, let position = Position(list: found["binlog"] ?? ""),
                     let held = environment.appliedPosition.quorumLimit,
-                    Self.commitWaitStates.contains(found["state"] ?? ""), position > held
+                    Self.commitWaitStates.contains(found["state"] ?? ""), position > held, progress == environment.appliedPosition.quorumProgress
                 else { return scheduleCommitTimeoutCheck(timedOut: timedOut) }
                 let now = seen.flatMap { held < $0.position ? ($0.position, $0.checks + 1) : nil } ?? (position, 1)
                 // The commit's own position is unknown until it completes, so the end of the binlog is reported as an upper bound.

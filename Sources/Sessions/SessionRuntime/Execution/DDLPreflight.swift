@@ -1,7 +1,8 @@
 import ClusterModel
+import LocalDatabase
 import MariaDBConnector
 import MySQLProtocol
-import NodeConfig
+import SchemaCatalog
 import SessionMachine
 import StatementGate
 
@@ -40,15 +41,6 @@ struct DDLPreflight {
             }
         }
         let refusal = Self.refusal(condition.failureReason)
-        if case .hasReplicableCascades(let change) = condition.requirement {
-            return CascadeCheck(catalog: environment.administratorConnection, connection: connection, table: condition, change: change).run {
-                isSafe in
-                guard lease.isActive else { return }
-                // An external database may hide InnoDB's dictionary from the node's account.
-                if isSafe ?? (environment.settings.database.mode == .external) { return check(conditions, from: index + 1, done: done) }
-                done(isSafe == nil ? .refused(ReplyError(.notReady, "the foreign keys could not be read, so this was not run; try again")) : refusal)
-            }
-        }
         evaluate(condition) { isMet in
             if let isMet { return isMet ? check(conditions, from: index + 1, done: done) : done(refusal) }
             // LOCK TABLES would commit an open transaction, and release the session's other locks.
@@ -70,10 +62,9 @@ struct DDLPreflight {
             condition.database.map { SQLText.hexLiteral($0, in: connection.charset) }
             ?? SQLText.hexLiteral(connection.session.database ?? [], in: "utf8mb4")
         let place = "TABLE_SCHEMA=\(schema) AND TABLE_NAME=\(SQLText.hexLiteral(condition.table, in: connection.charset))"
-        let sql = "SELECT \(TableColumn.catalogFields(where: place)) FROM information_schema.COLUMNS WHERE \(place)"
-        environment.administratorConnection.query("SET STATEMENT sql_mode='' FOR " + sql) { result in
+        environment.administratorConnection.readTables(TableQuery(where: place, [.columns, .indexes])) { result in
             guard lease.isActive else { return }
-            guard let columns = (try? result.get())?.rows.map({ TableColumn(row: $0) }) else { return done(condition.failureReason) }
+            guard let columns = (try? result.get())?.flatMap(\.tableColumns) else { return done(condition.failureReason) }
             done(changes.isEmpty ? ColumnHazards(columns).reasons.first?.reason : ColumnHazards.added(by: changes, to: columns))
         }
     }
@@ -101,10 +92,8 @@ struct DDLPreflight {
     /// Uses the administrator's connection, because the client may not see all databases.
     private func checkNoForeignKeyReferences(_ condition: TablePrecondition, _ done: @escaping (Bool?) -> Void) {
         let schema = SQLText.hexLiteral(condition.database ?? [], in: connection.charset)
-        environment.administratorConnection.query(
-            "SELECT COUNT(*) FROM information_schema.REFERENTIAL_CONSTRAINTS WHERE UNIQUE_CONSTRAINT_SCHEMA=\(schema)"
-        ) {
-            if lease.isActive { done((try? $0.get())?.firstField == "0") }
+        environment.administratorConnection.query("\(CascadeGraph.foreignKeysSQL) HAVING parent_db = CONVERT(\(schema) USING utf8mb4) LIMIT 1") {
+            if lease.isActive { done((try? $0.get())?.rows.isEmpty == true) }
         }
     }
 
@@ -171,9 +160,7 @@ extension TablePrecondition {
     private var droppedKeyAndColumnNames: [[UInt8]] {
         switch requirement {
         case .hasUniqueKey(let names), .hasUniqueKeyIfSpatial(let names): names
-        case .isEmpty, .hasStableRowOrder, .isPermanent, .hasNoCascade, .isUnversioned, .hasNoReferencedTables, .hasReplicableColumns,
-            .hasReplicableCascades:
-            []
+        case .isEmpty, .hasStableRowOrder, .isPermanent, .hasNoCascade, .isUnversioned, .hasNoReferencedTables, .hasReplicableColumns: []
         }
     }
 
@@ -185,7 +172,7 @@ extension TablePrecondition {
         case .hasStableRowOrder: return isInnoDB && shape["is_ordered"] == "1" ? true : nil
         case .hasUniqueKey: return !isInnoDB || shape["uniques"] != "0"
         case .hasUniqueKeyIfSpatial: return shape["spatial_keys"] == "0" || shape["uniques"] != "0"
-        case .isPermanent, .hasNoReferencedTables, .hasReplicableColumns, .hasReplicableCascades: return true
+        case .isPermanent, .hasNoReferencedTables, .hasReplicableColumns: return true
         case .hasNoCascade: return shape["cascades"] == "0"
         case .isUnversioned: return shape["versioned"] != "1"
         }

@@ -3,6 +3,7 @@ import EventLoop
 import LocalDatabase
 import MariaDBConnector
 import MySQLProtocol
+import SchemaCatalog
 import SessionMachine
 import StatementGate
 import SystemIO
@@ -32,7 +33,7 @@ struct DDLRecorder {
     ) {
         var checked: LocalStatement = statement
         checked.isCheckedForDDL = true
-        mayDefine(statement.statement, mode: mode) { mayDefine in
+        mayDefine(statement.statement, in: lease.connection.session.database, mode: mode) { mayDefine in
             guard lease.isActive else { return }
             guard mayDefine, let pending = environment.sharedState.pendingDDL else { return done(.success(checked)) }
             pending.begin(on: environment.loop) { result in
@@ -43,17 +44,19 @@ struct DDLRecorder {
         }
     }
 
-    private func mayDefine(_ statement: Statement, mode: LexicalMode, _ done: @escaping (Bool) -> Void) {
+    private func mayDefine(_ statement: Statement, in database: [UInt8]?, mode: LexicalMode, _ done: @escaping (Bool) -> Void) {
         guard statement.classification.classes.isDisjoint(with: Self.definingClasses) else {
             let kind: Classification = statement.classification
             let isTemporary: Bool = kind.sessionFacts.intersection([.temporaryTable, .implicitlyCommits]) == .temporaryTable
             return done(!isTemporary || kind.statementCount > 1 || kind.mayRunProgram)
         }
         // The text of an EXECUTE does not name the routine.
-        guard !statement.classification.sessionFacts.contains(.executesPrepared),
-            let identifiers = SessionFunctions.identifiers(in: statement.sql, mode: mode)
-        else { return done(true) }
-        environment.definingRoutines.names(generation: environment.routineGeneration) { done($0?.isDisjoint(with: identifiers) != true) }
+        guard !statement.classification.sessionFacts.contains(.executesPrepared) else { return done(true) }
+        environment.check(statement.mentions(in: database, mode: mode), reaches: .defines, along: .routines) { done($0 ?? true) }
+    }
+
+    func expectInSchema(_ kind: Classification, _ gtid: GTID) {
+        if !kind.classes.isDisjoint(with: Self.definingClasses) { environment.sharedState.schema.expectDDL(at: gtid.sequence) }
     }
 
     /// The server logs a statement before it replies.

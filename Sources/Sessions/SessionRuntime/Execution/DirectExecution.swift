@@ -103,7 +103,7 @@ final class DirectExecution: ResultSink {
         else { return false }
         guard statement.classification.isWrite else { return true }
         if shared.writeGate.isThrottling || shared.insertDelay.isActive(nowMs: EventLoop.nowMs(), inTransaction: false) { return false }
-        return !CallersCountCheck.mayMissCounts(options, scope) || environment.hasNoCountReaders()
+        return !CallersCountCheck.mayMissCounts(options, scope) || environment.hasNoCountReaders
     }
 
     /// Returns one request that stores the ID and commits. The server does not run the COMMIT if the INSERT fails.
@@ -168,7 +168,7 @@ final class DirectExecution: ResultSink {
 
     func columns(_ columns: [ColumnDefinition]) {
         // The general path holds back rows that may have a sequence's values.
-        if let run, connections.sequenceUse(by: run.statement, beganNs: beganNs, hasSucceeded: true) != nil { handOver() }
+        if let run, connections.sequenceUse(by: run.statement, beganNs: beganNs) != nil { handOver() }
         if let generalPath { return generalPath.stream.columns(columns) }
         isInResultSet = true
         replies.columns(columns)
@@ -214,7 +214,7 @@ final class DirectExecution: ResultSink {
         let connection: MariaDBConnection = run.connection
         guard !end.hasMoreResults, end.warningCount == 0, !end.hasSessionChanged, connection.isOpen,
             connection.session.changeCount == run.changeCountBefore, run.probe?.gtid == nil,
-            connections.sequenceUse(by: run.statement, beganNs: beganNs, hasSucceeded: true) == nil
+            connections.sequenceUse(by: run.statement, beganNs: beganNs) == nil
         else { return false }
         connections.recordInsertID(end.insertID, of: run.statement)
         if let probe = run.probe {

@@ -1,5 +1,6 @@
 import Authentication
 import ClusterModel
+import LocalDatabase
 import MariaDBConnector
 import MySQLProtocol
 import NodeConfig
@@ -181,7 +182,7 @@ final class LocalExecutor: StatementExecutor {
     private func mayRevealLeftoverState(_ leased: MariaDBConnection, to facts: SessionFacts, wasOthers: Bool) -> Bool {
         if wasOthers,
             leased.residue.needsReset || leased.residue.hasDiagnostics || !facts.isDisjoint(with: Self.factsSeeingLastStatement)
-                || environment.sharedState.sessionViewFlag.mayExist
+                || environment.sharedState.schema.mayHaveSessionView
         {
             return true
         }

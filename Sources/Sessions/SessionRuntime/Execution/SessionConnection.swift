@@ -201,15 +201,11 @@ final class SessionConnection {
     }
 
     /// Returns nil unless the statement's reply must wait for the marks of sequences.
-    func sequenceUse(by statement: Statement, beganNs: UInt64, hasSucceeded: Bool = false) -> (SequenceUse, SequenceWatch.Keeper)? {
+    func sequenceUse(by statement: Statement, beganNs: UInt64) -> (SequenceUse, SequenceWatch.Keeper)? {
         let shared: SharedClientState = environment.sharedState
-        guard shared.sequences.mayConcern(statement.classification, beganNs: beganNs) else { return nil }
+        guard shared.sequences.mayConcern(statement.classification) else { return nil }
         let mode: LexicalMode = lexicalMode
-        return inPlace(&scope.localState) {
-            shared.sequences.use(
-                by: statement, beganNs: beganNs, hasSucceeded: hasSucceeded, $0, mode: mode, generation: shared.routineGeneration,
-                mayReadViews: shared.sessionViewFlag.mayExist)
-        }
+        return inPlace(&scope.localState) { shared.sequences.use(by: statement, beganNs: beganNs, $0, mode: mode) }
     }
 
     // MARK: Pinning

@@ -1,5 +1,6 @@
 import ClusterModel
 import EventLoop
+import LocalDatabase
 import MariaDBConnector
 import MySQLProtocol
 import SessionMachine
@@ -28,7 +29,7 @@ final class SharedReads {
 
     /// Runs the read on a lane, in one batch with the suitable reads queued behind it. Returns false if the read cannot use a lane.
     func runOnLaneIfSuitable(_ first: LocalStatement, login: @autoclosure () -> DatabaseAccount?) -> Bool {
-        guard first.mayRetry, scope.localState.settingsToReplay == nil, !environment.sharedState.sessionViewFlag.mayExist,
+        guard first.mayRetry, scope.localState.settingsToReplay == nil, !environment.sharedState.schema.mayHaveSessionView,
             !scope.mustQueryReadPosition, isFastPlainRead(first.classification),
             scope.state.isDriverClient ? isPlainSelect(first.statement) : first.statement.form.isText
         else { return false }
@@ -57,11 +58,8 @@ final class SharedReads {
         guard read.classification.isPlainRead, !read.statement.form.isPreparation else { return }
         let shape = read.classification.shapeHash
         guard end.warningCount == 0, stream.gtid == nil, !stream.changedSession else { return environment.fastReadTracker.disqualify(shape) }
-        let wasFast = environment.fastReadTracker.isFast(shape)
         environment.fastReadTracker.recordRun(
             shape, nanoseconds: EventLoop.nowNanoseconds() - stream.beganNs, neighbours: environment.pool.inUseCount, replyBytes: stream.writtenBytes)
-        // The shape has just qualified. Check the views again, because the read may use a new view that reads session state.
-        if !wasFast, environment.fastReadTracker.isFast(shape) { environment.sharedState.sessionViewFlag.requestCheck() }
     }
 
     func resume() { runningJob?.resume() }

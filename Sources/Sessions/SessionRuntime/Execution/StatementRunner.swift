@@ -8,6 +8,7 @@ import NodeConfig
 import NodeCore
 import NodeLogging
 import PeerProtocol
+import SchemaCatalog
 import SessionMachine
 import StatementGate
 
@@ -73,13 +74,13 @@ struct StatementRunner {
         let kind = statement.classification
         guard kind.statementCount == 1, !scope.localPins.contains(.assignedVariables),
             kind.sessionFacts.isSubset(of: [.callsRoutine, .callsFunction, .readsLastInsertID, .readsConnectionID]),
-            let identifiers = SessionFunctions.identifiers(in: statement.statement.sql, mode: connections.lexicalMode),
             SQLText.firstWords(1, of: statement.statement.sql) == "CALL"
         else { return substituteAndExecute(statement, lease) }
-        environment.statefulRoutines.names(generation: environment.routineGeneration) { names in
+        let text: Mentions = statement.statement.mentions(in: scope.localState.database, mode: connections.lexicalMode)
+        environment.check(text, reaches: .leavesState, along: .routines) { mayLeaveState in
             guard lease.isActive else { return }
             var statement = statement
-            statement.leavesNoState = names?.isDisjoint(with: identifiers) ?? false
+            statement.leavesNoState = mayLeaveState == false
             substituteAndExecute(statement, lease)
         }
     }
@@ -90,14 +91,15 @@ struct StatementRunner {
         guard statement.statement.form.executesStatement, !scope.localPins.contains(.assignedVariables) else {
             return substituteAndExecute(statement, lease)
         }
-        environment.variableAssigningRoutines.names(generation: environment.routineGeneration) { names in
+        // Other names could stand for any function, and a doubt pins no session here, because it could otherwise pin the whole pool.
+        func calls() -> Mentions {
+            let names: Set<String> = SessionFunctions.qualifiedCalls(in: statement.statement.sql, mode: connections.lexicalMode)
+            return statement.statement.mentions(names.filter { $0.allSatisfy(\.isASCII) }, in: scope.localState.database)
+        }
+        environment.check(calls(), reaches: .assignsVariable, along: .fromFunctions) { assigns in
             guard lease.isActive else { return }
             var statement = statement
-            // If the names cannot be read, the session is not pinned, because one failed query could otherwise pin the whole pool.
-            if let names, !names.isEmpty {
-                let called = SessionFunctions.calledNames(in: statement.statement.sql, mode: connections.lexicalMode)
-                statement.assignsThroughFunction = !names.isDisjoint(with: called)
-            }
+            statement.assignsThroughFunction = assigns == true
             substituteAndExecute(statement, lease)
         }
     }
@@ -237,7 +239,7 @@ struct StatementRunner {
     }
 
     private func holdResultsIfDrawn(of statement: LocalStatement, _ stream: ReplyStream, _ lease: ConnectionLease) {
-        guard let (use, keeper) = connections.sequenceUse(by: statement.statement, beganNs: stream.beganNs, hasSucceeded: true) else { return }
+        guard let (use, keeper) = connections.sequenceUse(by: statement.statement, beganNs: stream.beganNs) else { return }
         stream.heldResults = HeldResults(for: statement.replies, environment.loop, lease) { [scope] in
             SequenceWait(scope: scope, lease: lease, keeper: keeper, done: $0).begin(use, isRunning: true)
         } onFailure: { [weak stream] problem in
@@ -247,6 +249,7 @@ struct StatementRunner {
 
     private func replyEnded(_ statement: LocalStatement, _ end: ReplyStream.End, _ stream: ReplyStream, _ lease: ConnectionLease) {
         if lease.pendingDDL != nil { DDLRecorder(environment: environment).replyEnded(end, lease) }
+        if let gtid = stream.gtid { DDLRecorder(environment: environment).expectInSchema(statement.classification, gtid) }
         let held: HeldResults? = stream.takeHeldResults()
         let hasSucceeded: Bool = (try? end.get()) != nil
         guard lease.isActive, lease.connection.isOpen || hasSucceeded else { return completeTransactionID(statement, end, stream, lease) }
@@ -254,11 +257,8 @@ struct StatementRunner {
             if lease.isActive { held?.releaseAll() }
             completeTransactionID(statement, end, stream, lease)
         }
-        // A statement that has failed after some rows may have drawn too.
-        guard
-            let (use, keeper) = connections.sequenceUse(
-                by: statement.statement, beganNs: stream.beganNs, hasSucceeded: hasSucceeded || stream.rowCount > 0)
-        else { return proceed() }
+        // A statement that has failed may have drawn too.
+        guard let (use, keeper) = connections.sequenceUse(by: statement.statement, beganNs: stream.beganNs) else { return proceed() }
         let wait: SequenceWait = SequenceWait(scope: scope, lease: lease, keeper: keeper) {
             if let problem = $0 { failWithoutMarks(statement, problem, stream, lease) } else { proceed() }
         }
@@ -544,7 +544,7 @@ struct StatementRunner {
             }
             if scope.localPins.isEmpty { connections.discardUnusedConnection() } else { executor.giveUpLeasedConnection() }
             // A query can write only through a view that calls a function.
-            let mayHaveWritten: Bool = isQuery && error.number != DatabaseError.closed.number && environment.sharedState.sessionViewFlag.mayExist
+            let mayHaveWritten: Bool = isQuery && error.number != DatabaseError.closed.number && environment.sharedState.schema.mayHaveSessionView
             statement.onOutcome(mayHaveWritten ? .connectionLost : .rejected(.localConnectionLost(error, hadState: false)))
         }
     }
@@ -635,12 +635,6 @@ struct StatementRunner {
         if !statement.classification.isPlainRead { connection.residue.insertIDMayHaveChanged() }
         // A function may have taken a lock, or left other state that the server does not report.
         if statement.classification.sessionFacts.contains(.callsFunction) { connection.residue.needsReset = true }
-        if classes.contains(.tableDefinition) {
-            // Applications run these two kinds of DDL routinely, and listing the routines again is expensive.
-            let words = statement.classification.statementCount == 1 ? SQLText.firstWords(2, of: statement.statement.sql) : ""
-            let isOnlyTables = ["TRUNCATE ", "CREATE TEMPORARY", "DROP TEMPORARY"].contains(where: words.hasPrefix)
-            environment.sharedState.schemaChanged(mayAffectRoutines: !isOnlyTables)
-        }
         if classes.contains(.accounts) || classes.contains(.serverAdministration) { environment.pool.privilegesChanged() }
         if classes.contains(.drop), statement.classification.droppedTablesRange == nil { environment.pool.databaseDropped() }
         if statement.classification.mayAdvanceSequence, environment.role == .master {

@@ -12,11 +12,10 @@ package import NodeCore
     package let loops: ClientLoops
     package let outcomeMaintenance: OutcomeMaintenance
     /// Nil unless this node serves as master with a private database. No other database is ever replaced.
-    package private(set) var sequenceKeeper: SequenceKeeper?
+    private var sequenceKeeper: SequenceKeeper?
 
     private let context: NodeContext
     private let currentFacts: @LoopActor () -> NodeFacts
-    private let viewDetector: SessionViewDetector
     private var defaults: SessionDefaults = SessionDefaults() { didSet { defaultVariables = defaults.variables } }
     /// The variables with which sessions begin, for gateways.
     package private(set) var defaultVariables: [String: String] = [:]
@@ -32,9 +31,8 @@ package import NodeCore
             context.appliedPosition, context.encryption, connectionsMax: context.settings.pool.connectionsMax,
             outputBytes: context.settings.limits.totalOutputBytesMax, loops: threads.clientThreads.count, writeGate: context.writeGate,
             mayHaveTemporaryIndex: context.database.mayHaveTemporaryIndex, hasRecentReaders: context.database.hasRecentReaders,
-            pendingDDL: context.database.pendingDDL)
-        viewDetector = SessionViewDetector(context.database.control, sharedState.sessionViewFlag)
-        outcomeMaintenance = OutcomeMaintenance(context, sharedState.outcomes) { facts().writeRefusal != nil }
+            pendingDDL: context.database.pendingDDL, schema: context.database.schema.shared)
+        outcomeMaintenance = OutcomeMaintenance(context, sharedState.outcomes) { facts().writeRefusal != nil || facts().delaysWrites }
         loops = ClientLoops(context.loop, context.log, sharedState, on: threads, delegate: delegate, admin: admin, facts: facts)
         context.database.control.linkedConnections += [context.database.positionConnection, loops.privilegeWatch.connection]
     }
@@ -43,8 +41,6 @@ package import NodeCore
     package func setAdministratorTarget(by administrator: DatabaseTarget?) {
         loops.broadcast { $0.environment.administratorConnection.setTarget(administrator) }
     }
-
-    package func databaseStarted() { viewDetector.databaseStarted() }
 
     /// The `health` message about session defaults that the node does not support, or nil if there are none.
     package var defaultsProblem: String? { defaults.healthProblem }
@@ -98,12 +94,5 @@ package import NodeCore
         sequenceKeeper.take()?.stop()
         loops.loginQueue.setDatabaseTarget(nil)
         loops.broadcast { $0.environment.closeDatabase() }
-    }
-
-    /// Must be called once a second.
-    package func pollPrivilegesAndViews() {
-        guard context.database.server?.endpoint != nil else { return }
-        loops.privilegeWatch.tick()
-        viewDetector.checkViews()
     }
 }

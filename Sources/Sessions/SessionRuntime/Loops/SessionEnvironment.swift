@@ -8,6 +8,7 @@ package import NodeConfig
 package import NodeCore
 package import NodeLogging
 package import PeerProtocol
+import SchemaCatalog
 import SessionMachine
 package import StatementGate
 
@@ -66,11 +67,6 @@ package final class SessionEnvironment {
     /// A connection of the node's administrator account, for queries alongside clients' statements.
     let administratorConnection: ControlConnection
     let orphanedCommits: OrphanedCommits
-    let statefulRoutines: StatefulRoutines
-    let variableAssigningRoutines: StatefulRoutines
-    let definingRoutines: StatefulRoutines
-    private let objectCatalog: ObjectCatalog
-    private var generationWithoutCountReaders: Int?
     /// The loop time at which the current switchover began, if there is one.
     private(set) var switchoverBeganAtMs: Int?
     let meter: LoopMeter
@@ -100,10 +96,6 @@ package final class SessionEnvironment {
         pool.onPrivilegesChanged = { [weak sharedReadLanes] in sharedReadLanes?.retire() }
         administratorConnection = ControlConnection(loop)
         orphanedCommits = OrphanedCommits(pool)
-        statefulRoutines = StatefulRoutines(administratorConnection, leaving: .any)
-        variableAssigningRoutines = StatefulRoutines(administratorConnection, leaving: .userVariable)
-        definingRoutines = StatefulRoutines(administratorConnection, leaving: .definitions)
-        objectCatalog = ObjectCatalog(administratorConnection)
         authenticator = Authenticator(
             nodeView, common.slots, services.logins, pool: pool, lookups: administratorConnection, rights: common.privilegeGeneration)
         admin = AdminGateway(nodeView, services.admin, log: log)
@@ -196,27 +188,13 @@ package final class SessionEnvironment {
         administratorConnection.query("DO 0") { done((try? $0.get()) == nil) }
     }
 
-    /// A number that changes whenever a routine may have changed.
-    var routineGeneration: Int { sharedState.routineGeneration + conditions.roleChangeCount }
+    /// Whether the database is known to have no routine that reads a count of its caller.
+    var hasNoCountReaders: Bool { sharedState.schema.traits.isDisjoint(with: [SchemaTraits(reading: .all), .staleRoutine]) }
 
-    /// Calls `done` with the names that lead to the hazard, or with nil if they cannot be read.
-    func objects(reaching hazard: ObjectCatalog.Hazard, done: @escaping (ObjectNames?) -> Void) {
-        let generation =
-            hazard == .nonTransactionalTable ? sharedState.schemaGeneration + conditions.roleChangeCount : routineGeneration
-        // A slave does not count the DDL that it applies, so its lists expire instead.
-        let period: Int = role == .slave ? EventLoop.nowMs() / ObjectCatalog.lifetimeOnSlaveMs : 0
-        objectCatalog.names(reaching: hazard, generation: generation + period, done: done)
-    }
-
-    /// Whether the master is known to have no routine that reads a count of its caller. If that is not known yet, it finds out for the next call.
-    func hasNoCountReaders() -> Bool {
-        let generation: Int = routineGeneration
-        if generationWithoutCountReaders == generation { return true }
-        var emptyCount: Int = 0
-        let counts: [EarlierCounts] = EarlierCounts.all.members
-        for count in counts { objects(reaching: .callersCount(count)) { if $0?.isEmpty == true { emptyCount += 1 } } }
-        if emptyCount == counts.count { generationWithoutCountReaders = generation }
-        return emptyCount == counts.count
+    /// Calls `done` with whether the text reaches an object with the trait, or with nil if that cannot be found out now.
+    func check(_ text: @autoclosure () -> Mentions, reaches trait: SchemaTraits, along path: SchemaIndex.Path = .all, done: @escaping (Bool?) -> Void)
+    {
+        sharedState.schema.check(text(), reaches: trait, along: path, on: loop, done: done)
     }
 
     /// Stops opening connections for clients' statements.

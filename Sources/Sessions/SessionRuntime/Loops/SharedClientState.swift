@@ -12,19 +12,17 @@ package final class SharedClientState: Sendable {
     package let outcomes: OutcomeRegistry
     package let poolBudget: PoolBudget
     package let privilegeGeneration = PrivilegeGeneration()
-    package let sessionViewFlag = SessionViewFlag()
+    let schema: SharedSchema
     package let outputBudget: OutputBudget
     package let encryption: Encryption
     package let replicas = StockReplicas()
     let sessions = SessionDirectory()
     let insertDelay = InsertDelay()
-    let sequences: SequenceWatch = SequenceWatch()
+    let sequences: SequenceWatch
     let writeGate: WriteGate
     let pendingDDL: PendingDDL?
     let mayHaveTemporaryIndex: SharedFlag, hasRecentReaders: SharedFlag
     private let admittedGateways: Mutex<[String: AdmittedGateway]> = Mutex([:])
-    private let schemaChangeCount = Atomic<Int>(0)
-    private let routineChangeCount = Atomic<Int>(0)
     package let slots: ClientSlots
     /// The total size in bytes of clients' incomplete, queued and running requests.
     private let totalRequestBytes = Atomic<Int>(0)
@@ -40,8 +38,10 @@ package final class SharedClientState: Sendable {
     package init(
         _ applied: AppliedPosition, _ encryption: Encryption = Encryption(nil, isRequired: false), connectionsMax: Int, outputBytes: Int,
         loops: Int = 1, writeGate: WriteGate = WriteGate(), mayHaveTemporaryIndex: SharedFlag = SharedFlag(),
-        hasRecentReaders: SharedFlag = SharedFlag(), pendingDDL: PendingDDL? = nil
+        hasRecentReaders: SharedFlag = SharedFlag(), pendingDDL: PendingDDL? = nil, schema: SharedSchema = SharedSchema()
     ) {
+        self.schema = schema
+        sequences = SequenceWatch(schema)
         self.pendingDDL = pendingDDL
         self.writeGate = writeGate
         self.mayHaveTemporaryIndex = mayHaveTemporaryIndex
@@ -57,18 +57,6 @@ package final class SharedClientState: Sendable {
     /// Creates the state of a gateway, which has no database.
     package convenience init(_ encryption: Encryption, outputBytes: Int, loops: Int) {
         self.init(AppliedPosition(), encryption, connectionsMax: 1, outputBytes: outputBytes, loops: loops)
-    }
-
-    /// A number that changes whenever a client of this node has changed the schema.
-    var schemaGeneration: Int { schemaChangeCount.load(ordering: .acquiring) }
-
-    /// A number that changes whenever a client of this node may have changed a stored routine.
-    var routineGeneration: Int { routineChangeCount.load(ordering: .acquiring) }
-
-    func schemaChanged(mayAffectRoutines: Bool = true) {
-        if mayAffectRoutines { routineChangeCount.wrappingAdd(1, ordering: .releasing) }
-        schemaChangeCount.wrappingAdd(1, ordering: .releasing)
-        sessionViewFlag.requestCheck()
     }
 
     // MARK: Gateways

@@ -4,7 +4,7 @@
 /// and by clock skew after a failover. It stops while no master serves, so records are then kept longer.
 struct ClusterUptimeClock: Equatable {
     private let startUptimeMs: UInt64
-    private let startMonotonicMs: Int
+    let startMonotonicMs: Int
 
     /// - Parameters:
     ///   - last: the latest stored time, or nil if there is none.

@@ -1,3 +1,4 @@
+import ClusterModel
 package import EventLoop
 import LocalDatabase
 import MariaDBConnector
@@ -10,7 +11,10 @@ import NodeLogging
 /// Its writes wait for a quorum like any others, so it has its own connection.
 @LoopActor package final class OutcomeMaintenance: TransactionIDKeeper {
     private static let tickIntervalMs = 1000
-    private static let rowsPerStatementMax = 500
+    private static let storedRowsMax: Int = 500
+    /// One commit must delete more rows than all clients together can add while it waits.
+    private static let deletedRowsMax: Int = 4000
+    private static let automaticExpiryIntervalMs: Int = 5000
     private static let expiryIntervalMs = 60_000
     private static let dayMs: UInt64 = 86_400_000
     /// These settings keep the maintenance from blocking clients' transactions for long.
@@ -25,7 +29,7 @@ import NodeLogging
     /// Increases at each start and stop, so that the results of earlier queries are ignored.
     private var generation = 0
     private var isQueryRunning = false
-    private var nextExpiryAtMs = 0
+    private var nextExpiryAtMs: Int = 0, nextAutomaticExpiryAtMs: Int = 0
 
     init(_ context: NodeContext, _ outcomes: OutcomeRegistry, writesWouldBlock: @escaping @LoopActor () -> Bool) {
         self.context = context
@@ -95,48 +99,61 @@ import NodeLogging
 
     private func tick() {
         outcomes.removeClosedTransactions()
-        guard !isQueryRunning, !writesWouldBlock() else { return }
-        let (entries, end) = outcomes.unstoredEntries(atMost: Self.rowsPerStatementMax)
-        if !entries.isEmpty { return storeGTIDs(entries, end) }
-        outcomes.markStored(upTo: end)
-        if EventLoop.nowMs() >= nextExpiryAtMs { deleteExpiredRows() } else { deleteAutomaticRows() }
+        if !isQueryRunning { runRound() }
     }
 
-    /// Continues without a pause while there are more, because clients may add thousands a second.
-    private func deleteAutomaticRows() {
-        guard let time = outcomes.uptimeClock else { return }
+    /// Each task gets one statement, so that none starves another. The next round follows at once while any has more to do.
+    private func runRound() {
         isQueryRunning = true
-        let sql = OutcomeTable.deleteAutomaticSQL(
-            unixTimeMs: WallClock.unixTimeMs(), uptimeMs: time.uptimeMs(nowMs: EventLoop.nowMs()), rowsMax: Self.rowsPerStatementMax)
-        query(sql) { [self] result in
-            isQueryRunning = false
-            if (try? result.get())?.rows.count == Self.rowsPerStatementMax { tick() }
-        }
-    }
-
-    private func storeGTIDs(_ entries: [OutcomeCache.Entry], _ end: Int) {
-        isQueryRunning = true
-        query(OutcomeTable.updateGTIDsSQL(entries)) { [self] result in
-            isQueryRunning = false
-            switch result {
-            case .success: outcomes.markStored(upTo: end)
-            case .failure(let error): context.log.info("GTIDs of transactions with ids could not be stored yet", ["error": "\(error)"])
+        storeGTIDs { [self] hasMoreGTIDs in
+            deleteExpiredRows { [self] hasMoreExpired in
+                deleteAutomaticRows { [self] hasMoreAutomatic in
+                    isQueryRunning = false
+                    if hasMoreGTIDs || hasMoreExpired || hasMoreAutomatic { runRound() }
+                }
             }
         }
     }
 
-    private func deleteExpiredRows() {
-        guard let time = outcomes.uptimeClock else { return }
-        isQueryRunning = true
+    private func storeGTIDs(_ done: @escaping @LoopActor (_ hasMore: Bool) -> Void) {
+        let (entries, end) = outcomes.unstoredEntries(atMost: Self.storedRowsMax)
+        if entries.isEmpty { outcomes.markStored(upTo: end) }
+        guard !entries.isEmpty, !writesWouldBlock() else { return done(false) }
+        query(OutcomeTable.updateGTIDsSQL(entries)) { [self] result in
+            if case .failure(let error) = result {
+                context.log.info("GTIDs of transactions with ids could not be stored yet", ["error": "\(error)"])
+                return done(false)
+            }
+            outcomes.markStored(upTo: end)
+            done(outcomes.unstoredEntries(atMost: Self.storedRowsMax).end - end == Self.storedRowsMax)
+        }
+    }
+
+    private func deleteExpiredRows(_ done: @escaping @LoopActor (_ hasMore: Bool) -> Void) {
+        guard let time = outcomes.uptimeClock, EventLoop.nowMs() >= nextExpiryAtMs, !writesWouldBlock() else { return done(false) }
         let keepMs = UInt64(context.settings.outcomes.retentionMs)
         let now = time.uptimeMs(nowMs: EventLoop.nowMs())
         let horizon = time.expiryCutoffMs(keepMs: keepMs, nowMs: EventLoop.nowMs())
-        // A former master's last rows, whose GTIDs it never stored, may be ahead of the clock by up to the retention time.
-        query(OutcomeTable.deleteExpiredSQL(before: horizon, after: now &+ keepMs &+ Self.dayMs, nowMs: now, rowsMax: Self.rowsPerStatementMax)) {
+        // A former master's last rows may be ahead of the clock by up to the retention time.
+        query(OutcomeTable.deleteExpiredSQL(before: horizon, after: now &+ keepMs &+ Self.dayMs, nowMs: now, rowsMax: Self.deletedRowsMax)) {
             [self] result in
-            isQueryRunning = false
-            let isFull = (try? result.get()).map { $0.rows.count == Self.rowsPerStatementMax } ?? false
-            nextExpiryAtMs = EventLoop.nowMs() + (isFull ? Self.tickIntervalMs : min(Self.expiryIntervalMs, Int(keepMs) / 4))
+            let isFull: Bool = (try? result.get())?.rows.count == Self.deletedRowsMax
+            if !isFull { nextExpiryAtMs = EventLoop.nowMs() + min(Self.expiryIntervalMs, Int(keepMs) / 4) }
+            done(isFull)
+        }
+    }
+
+    private func deleteAutomaticRows(_ done: @escaping @LoopActor (_ hasMore: Bool) -> Void) {
+        guard let time = outcomes.uptimeClock, case let nowMs = EventLoop.nowMs(), nowMs >= nextAutomaticExpiryAtMs, !writesWouldBlock() else {
+            return done(false)
+        }
+        let sql: String = OutcomeTable.deleteAutomaticSQL(
+            unixTimeMs: WallClock.unixTimeMs(), uptimeMs: time.uptimeMs(nowMs: nowMs),
+            isFormerTermOver: nowMs - time.startMonotonicMs > TransactionID.automaticLifetimeMs, rowsMax: Self.deletedRowsMax)
+        query(sql) { [self] result in
+            let isFull: Bool = (try? result.get())?.rows.count == Self.deletedRowsMax
+            if !isFull { nextAutomaticExpiryAtMs = EventLoop.nowMs() + Self.automaticExpiryIntervalMs }
+            done(isFull)
         }
     }
 }

@@ -1,6 +1,8 @@
 import ClusterModel
+import LocalDatabase
 import MariaDBConnector
 import MySQLProtocol
+import SchemaCatalog
 import SessionMachine
 import StatementGate
 
@@ -40,12 +42,8 @@ struct FailoverChecks {
         }
     }
 
-    private func mayReach(_ hazard: ObjectCatalog.Hazard, _ statement: Statement, _ done: @escaping (Bool, _ isAbsent: Bool) -> Void) {
-        environment.objects(reaching: hazard) { names in
-            guard lease.isActive else { return }
-            guard names?.isEmpty != true else { return done(false, true) }
-            done(names?.mayBeNamed(by: SessionFunctions.identifiers(in: statement.sql, mode: mode)) ?? true, false)
-        }
+    private func mayReach(_ trait: SchemaTraits, _ statement: Statement, _ done: @escaping (Bool) -> Void) {
+        environment.check(statement.mentions(in: scope.localState.database, mode: mode), reaches: trait) { if lease.isActive { done($0 ?? true) } }
     }
 
     // MARK: A second run
@@ -63,7 +61,7 @@ struct FailoverChecks {
         if kind.mayChangeData, namesSystemTable { return done(refusal) }
         let wasRolledBack = lease.connection.inTransaction || !lease.connection.autocommit || local.options.outcomeID != nil
         guard wasRolledBack || kind.isRepeatableRead else { return done(kind.mayChangeData ? refusal : nil) }
-        mayReach(wasRolledBack ? .nonTransactionalTable : .storedFunction, statement) { isReached, _ in done(isReached ? refusal : nil) }
+        mayReach(wasRolledBack ? .nonTransactional : .function, statement) { done($0 ? refusal : nil) }
     }
 
     // MARK: Lost sequence values
@@ -73,9 +71,15 @@ struct FailoverChecks {
         guard scope.localState.sequenceValues.mayHaveHiddenReaders, environment.role == .master, kind.transactionVerb == nil,
             kind.statementClass != .session || kind.mayChangeData
         else { return done(nil) }
-        mayReach(.sequenceValue, statement) { isReached, isAbsent in
+        let traits: SchemaTraits = environment.sharedState.schema.traits
+        guard !traits.isDisjoint(with: .stale) || traits.isSuperset(of: [.sequence, .readsLastValue]) else {
+            scope.localState.sequenceValues.hiddenReadersRuledOut()
+            return done(nil)
+        }
+        mayReach(.readsLastValue, statement) { mayRead in
+            let isReached: Bool = mayRead && environment.sharedState.schema.traits.contains(.sequence)
             // The error ends a driver's session. A client of the text protocol continues without the values.
-            if isAbsent || isReached && !scope.state.isDriverClient { scope.localState.sequenceValues.hiddenReadersRuledOut() }
+            if isReached, !scope.state.isDriverClient { scope.localState.sequenceValues.hiddenReadersRuledOut() }
             done(isReached ? .sequenceValuesLost : nil)
         }
     }

@@ -1,4 +1,5 @@
 import MariaDBConnector
+import SchemaCatalog
 import SessionMachine
 import StatementGate
 
@@ -49,7 +50,7 @@ final class UserVariableCarrier {
     /// The server does not say which state a routine has left, so none that the session has reached may be able to leave anything but variables.
     private func checkRoutines(_ done: @escaping (Bool) -> Void) {
         guard scope.localState.mayHaveRoutineState else { return done(true) }
-        scope.environment.objects(reaching: .connectionState) { [scope] in done($0?.mayBeNamed(by: scope.localState.routineSources) == false) }
+        scope.environment.check(Mentions(inAnyDatabase: scope.localState.routineSources), reaches: .leavesMoreThanVariables) { done($0 == false) }
     }
 
     private func read(from connection: MariaDBConnection, while isCurrent: @escaping () -> Bool, _ done: @escaping (String?) -> Void) {

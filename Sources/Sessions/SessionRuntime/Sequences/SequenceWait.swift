@@ -1,5 +1,6 @@
 import LocalDatabase
 import MariaDBConnector
+import SchemaCatalog
 import SessionMachine
 
 /// A statement's wait for the marks of its sequences.
@@ -39,7 +40,7 @@ struct SequenceWait {
         }
     }
 
-    private func read(_ sequences: ArraySlice<SequenceName>, for use: SequenceUse) {
+    private func read(_ sequences: ArraySlice<ObjectName>, for use: SequenceUse) {
         let connection: MariaDBConnection = lease.connection
         guard let sequence = sequences.first, lease.isActive, connection.isOpen else { return submit(use) }
         scope.state.diagnosticsOverwritten()

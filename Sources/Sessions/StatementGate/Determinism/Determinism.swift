@@ -74,8 +74,6 @@ package struct TablePrecondition: Sendable, Hashable {
         case hasNoReferencedTables
         /// The changes add no column that MariaDB replicates wrongly. Without changes, the table is copied, and must have no such column.
         case hasReplicableColumns(after: [ColumnChange])
-        /// The change completes no cascade that crashes a replica.
-        case hasReplicableCascades(after: CascadeChange)
     }
 
     /// The table's database, or nil for the session's current database.
@@ -91,7 +89,7 @@ package struct TablePrecondition: Sendable, Hashable {
     var isAssumedToPass: Bool {
         switch requirement {
         case .isEmpty, .hasStableRowOrder, .hasUniqueKey, .hasNoReferencedTables: false
-        case .hasUniqueKeyIfSpatial, .isPermanent, .hasNoCascade, .isUnversioned, .hasReplicableCascades: true
+        case .hasUniqueKeyIfSpatial, .isPermanent, .hasNoCascade, .isUnversioned: true
         case .hasReplicableColumns(let changes):
             !changes.contains { if case .define(let column, _) = $0 { column.isStoredExpression } else { false } }
         }

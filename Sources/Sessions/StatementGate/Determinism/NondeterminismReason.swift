@@ -11,7 +11,6 @@ package enum NondeterminismReason: Hashable, Sendable, CaseIterable {
     case externalEngine
     case spatialWithoutUniqueKey
     case versionedCascade
-    case cascadeFromVersionedTable
     case transactionVersioning
     case timeZoneInStoredColumn
     case uncheckedStoredColumn
@@ -50,9 +49,6 @@ package enum NondeterminismReason: Hashable, Sendable, CaseIterable {
         case .versionedCascade:
             "rows that CASCADE or SET NULL changes in a system-versioned table get different timestamps on each node; use RESTRICT and "
                 + "change the rows with statements or a trigger, or omit SYSTEM VERSIONING"
-        case .cascadeFromVersionedTable:
-            "a DELETE that cascades from a system-versioned table into an indexed virtual column or a long unique key crashes every "
-                + "replica; give the foreign keys in between the same rule ON UPDATE as ON DELETE"
         case .transactionVersioning:
             "the server logs changes to a table that is versioned by transaction ID as statements, and each node has its own IDs; declare "
                 + "ROW START and ROW END as TIMESTAMP(6)"
@@ -91,8 +87,6 @@ package enum NondeterminismReason: Hashable, Sendable, CaseIterable {
         case .externalEngine: "`ENGINE=CONNECT`, `FEDERATED`, `S3`, `SPIDER`, …"
         case .spatialWithoutUniqueKey: "a `SPATIAL` key in an InnoDB table without a `PRIMARY` or `UNIQUE` key"
         case .versionedCascade: "`WITH SYSTEM VERSIONING` together with `FOREIGN KEY … ON DELETE CASCADE`, `SET NULL`, …"
-        case .cascadeFromVersionedTable:
-            "`REFERENCES versioned ON DELETE CASCADE` without the same `ON UPDATE` rule, toward an indexed virtual column or a long unique key"
         case .transactionVersioning: "`BIGINT UNSIGNED AS ROW START`"
         case .timeZoneInStoredColumn: "`… AS (DATE(ts))`, stored or indexed, of a `TIMESTAMP`, or `… AS (UNIX_TIMESTAMP(dt)) STORED` of a `DATETIME`"
         case .uncheckedStoredColumn: "`ALTER TABLE … AS (…) STORED` in a stored program, or among other statements"

@@ -104,10 +104,6 @@ extension StatementParser {
         if elements.contains(where: { tokens.hasNondeterministicExpression(in: $0) }) { record(.nondeterministicColumn) }
         analyzeColumns(elements, tokens, query: query.map { $0..<rest.upperBound })
         if tokens.isSystemVersioned, tokens.hasCascade { record(.versionedCascade) }
-        let changes: [ColumnChange] = elements.flatMap { element in
-            TableColumn(tokens, element).map { [.define($0, replacing: nil)] } ?? TableColumn.keyColumns(tokens, element).map(ColumnChange.index)
-        }
-        analyzeCascades(changes, tokens, name)
         let isSpatial = elements.contains { tokens.word($0.lowerBound) == "spatial" }
         if isSpatial, engines.allSatisfy({ $0 == "innodb" }), !elements.contains(where: { hasUniqueKey(tokens, $0) }) {
             record(.spatialWithoutUniqueKey)
@@ -174,8 +170,7 @@ extension StatementParser {
         guard let on = tokens.indices.first(where: { tokens.word($0) == "on" }), let table = tokens.tableName(at: on + 1) else { return }
         guard isSpatial else {
             let changes: [ColumnChange] = TableColumn.keyColumns(tokens, table.next..<tokens.elements.count).map(ColumnChange.index)
-            analyzeColumnChanges(changes, table)
-            return analyzeCascades(changes, tokens, table)
+            return analyzeColumnChanges(changes, table)
         }
         addTablePrecondition(table, .hasUniqueKey(besides: []), else: .spatialWithoutUniqueKey)
     }
@@ -232,7 +227,6 @@ extension StatementParser {
         if changes.hasNondeterministicColumn { record(.nondeterministicColumn) }
         // These checks come first, because one that locks the table is the last to run.
         analyzeColumnChanges(changes.columnChanges, table)
-        analyzeCascades(changes.columnChanges, tokens, table, addsVersioning: changes.addsVersioning)
         if changes.addsNondeterministicDefault { addTablePrecondition(table, .isEmpty, else: .nondeterministicDefault) }
         if changes.assignsAutoIncrement {
             addTablePrecondition(table, .hasStableRowOrder, else: .unorderedAutoIncrement, numbered: changes.autoIncrementColumn)
@@ -259,15 +253,6 @@ extension StatementParser {
         }
         if addsTransactionIDs { return record(.transactionVersioning) }
         addTablePrecondition(table, .hasReplicableColumns(after: changes), else: .uncheckedStoredColumn)
-    }
-
-    private mutating func analyzeCascades(
-        _ changes: [ColumnChange], _ tokens: TokenBuffer, _ table: (database: [UInt8]?, table: [UInt8], next: Int), addsVersioning: Bool = false
-    ) {
-        let columns: [TableColumn] = changes.compactMap { if case .define(let column, _) = $0 { column } else { nil } }
-        let keyed: [String] = changes.compactMap { if case .index(let name) = $0 { name } else { nil } }
-        guard let change = CascadeChange(tokens, defining: columns, keyed: Set(keyed), addsVersioning: addsVersioning) else { return }
-        addTablePrecondition(table, .hasReplicableCascades(after: change), else: .cascadeFromVersionedTable)
     }
 
     private mutating func analyzeKeyChanges(_ changes: AlterTable, _ table: (database: [UInt8]?, table: [UInt8], next: Int)) {

@@ -6,15 +6,6 @@ package struct TableColumn: Hashable, Sendable {
         case expression([String], isStored: Bool)
     }
 
-    /// The fields that `init(row:)` reads from the rows of `information_schema.COLUMNS` that meet a condition on the table. The query must
-    /// run with an empty `sql_mode`.
-    package static func catalogFields(where condition: String) -> String {
-        """
-        COLUMN_NAME, DATA_TYPE, GENERATION_EXPRESSION, EXTRA, IS_GENERATED <> 'NEVER' AND (TABLE_SCHEMA, TABLE_NAME, COLUMN_NAME) IN \
-        (SELECT DISTINCT TABLE_SCHEMA, TABLE_NAME, COLUMN_NAME FROM information_schema.STATISTICS WHERE \(condition))
-        """
-    }
-
     private static let constraintWords: Set<String> = ["primary", "key", "index", "unique", "fulltext", "spatial", "constraint", "foreign", "check"]
 
     /// The lowercase name.
@@ -22,11 +13,7 @@ package struct TableColumn: Hashable, Sendable {
     let isTimestamp: Bool
     let generation: Generation
     var isIndexed: Bool = false
-    /// Whether the definition declares the column unique, and the most bytes that it takes in a key. The catalog's rows set neither.
-    private(set) var isUnique: Bool = false
-    private(set) var keyBytes: Int = 0
 
-    var isVirtual: Bool { if case .expression(_, let isStored) = generation { !isStored } else { false } }
     var isStoredExpression: Bool { if case .expression(_, let isStored) = generation { isStored } else { false } }
 
     init(timestampNamed name: String) {
@@ -35,14 +22,15 @@ package struct TableColumn: Hashable, Sendable {
         generation = .none
     }
 
-    package init(row: [String?]) {
-        name = (row[0] ?? "").lowercased()
-        isTimestamp = row[1] == "timestamp"
-        isIndexed = row[4] == "1"
-        if row[2] == "ROW START" {
+    /// Takes the values of `information_schema.COLUMNS`.
+    package init(_ name: String, type: String, generation text: String, isStored: Bool, isIndexed: Bool) {
+        self.name = name.lowercased()
+        isTimestamp = type == "timestamp"
+        self.isIndexed = isIndexed
+        if text == "ROW START" {
             generation = .rowStart
-        } else if let text = row[2], text != "ROW END", let tokens = TokenBuffer(Array(text.utf8), mode: .standard) {
-            generation = .expression(Self.pieces(tokens, tokens.indices), isStored: row[3]?.contains("STORED") == true)
+        } else if !text.isEmpty, text != "ROW END", let tokens = TokenBuffer(Array(text.utf8), mode: .standard) {
+            generation = .expression(Self.pieces(tokens, tokens.indices), isStored: isStored)
         } else {
             generation = .none
         }
@@ -57,8 +45,6 @@ package struct TableColumn: Hashable, Sendable {
         // A type may be qualified, as in `mariadb_schema.timestamp`.
         name = tokens.name(first).lowercased()
         isTimestamp = tokens.word(first + (tokens.isCharacter(first + 2, ".") ? 3 : 1)) == "timestamp"
-        keyBytes = CascadeChange.keyBytes(tokens, type: first + 1)
-        isUnique = tokens.hasTopLevelWord(["unique"], in: element)
         guard let index = tokens.topLevelIndices(element).first(where: { tokens.word($0) == "as" }) else {
             generation = .none
             return

@@ -23,6 +23,9 @@ package struct LoggedStatement: Sendable {
         package let table: String?
     }
 
+    /// Views and sequences count as tables.
+    package enum ObjectType: Sendable { case database, table, trigger, routine }
+
     /// What DDL does, and to which objects.
     package struct Effect: Equatable, Sendable {
         /// The most specific verb comes first: `ALTER TABLE … TRUNCATE PARTITION` has `truncate` and `alter`.
@@ -122,6 +125,31 @@ package struct LoggedStatement: Sendable {
             effect.objects += tables(from: index + (next == "to" || next == "as" ? 2 : 1)).prefix(1)
         }
         return effect
+    }
+
+    /// The tables, routines, triggers or databases that have another definition after the statement. It is nil if there are none, and has
+    /// no objects if they are not known.
+    package var definedObjects: (type: ObjectType, objects: [Object])? {
+        guard kind == .definition, verb != "truncate" else { return nil }
+        let indices: [Int] = tokens.topLevelIndices(start..<tokens.elements.count)
+        guard let type = indices.first(where: { Self.objectTypes.contains(tokens.word($0)) || tokens.word($0) == "tables" }) else {
+            return (.table, [])
+        }
+        let named: [Object] = tables(from: type + (tokens.hasWords("package", "body", at: type) ? 2 : 1))
+        let onTable: [Object] = indices.first { $0 > type && tokens.word($0) == "on" }.map { tables(from: $0 + 1) } ?? []
+        switch tokens.word(type) {
+        case "event", "server": return nil
+        case "procedure", "function", "package": return (.routine, named)
+        case "table", "tables": return (.table, effect.objects)
+        case "index": return (.table, onTable)
+        case "trigger" where verb == "drop": return (.trigger, named)
+        // A trigger is in the database of its table, and either name may be the qualified one.
+        case "trigger": return (.table, onTable.flatMap { table in [table] + named.map { Object(database: $0.database, table: table.table) } })
+        case "database", "schema":
+            if mentions(where: { $0 == "upgrade" }), verb == "alter" { return (.database, []) }
+            return effect.verbs.contains("drop") ? (.database, objects) : nil
+        default: return (.table, named)
+        }
     }
 
     /// Reads a list of tables, which IF EXISTS or IF NOT EXISTS may precede.

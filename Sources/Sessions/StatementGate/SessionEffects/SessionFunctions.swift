@@ -30,6 +30,15 @@ package struct SessionFunctions {
         TokenBuffer(sql, mode: mode).map { tokens in Set(tokens.indices.filter { tokens.isCharacter($0 + 1, "(") }.map(tokens.name)) } ?? []
     }
 
+    /// Returns `calledNames`, and the databases and packages that qualify them.
+    package static func qualifiedCalls(in sql: [UInt8], mode: LexicalMode) -> Set<String> {
+        guard let tokens = TokenBuffer(sql, mode: mode) else { return [] }
+        let calls: [Int] = tokens.indices.filter {
+            tokens.isCharacter($0 + 1, "(") || tokens.isCharacter($0 + 1, ".") && tokens.isCharacter($0 + 3, "(")
+        }
+        return Set(calls.map(tokens.name))
+    }
+
     /// Returns nil if the text needs no change.
     package func substituting(in sql: [UInt8], _ kind: Classification, mode: LexicalMode) -> [UInt8]? {
         guard !kind.isKill, let tokens = TokenBuffer(sql, mode: mode) else { return nil }

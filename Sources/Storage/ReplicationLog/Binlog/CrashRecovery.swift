@@ -53,7 +53,7 @@ package import SystemIO
         startCount += 1
         isBinlogAhead = false
         database.pendingDDL?.databaseStarted()
-        isDue = database.isPrivate && (database.server?.startedAfterCrash == true || isFormerMaster)
+        isDue = database.isPrivate && database.server?.hasResumed != true && (database.server?.startedAfterCrash == true || isFormerMaster)
     }
 
     /// Call this when the database is known to match the log, or is the only copy.

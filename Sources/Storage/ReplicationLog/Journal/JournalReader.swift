@@ -3,8 +3,10 @@ import CSystem
 package import ClusterModel
 import Digests
 import Glibc
+import LocalDatabase
 import MySQLProtocol
 package import Replication
+package import SchemaCatalog
 package import SystemIO
 
 /// The reason reading the journal failed.
@@ -56,6 +58,9 @@ package final class JournalReader: @unchecked Sendable {
     package var planner: ApplyPlanner?
     /// The transaction at which the last read stopped, because the planner has no approval for it.
     package private(set) var unapprovedChange: BulkChange?
+
+    /// The parts of the schema that the transactions for the slave's own database change. The caller removes them between reads.
+    package var schemaChanges: [(sequence: UInt64, scope: SchemaScope)] = []
 
     /// Creates a reader that produces dump packets, as a server with `serverID` would.
     package init(directory: String, after position: Position, serverID: UInt32, sequence: UInt8) {
@@ -204,6 +209,7 @@ package final class JournalReader: @unchecked Sendable {
 
     private func beginLargeEvent(_ header: EventHeader, _ out: inout [UInt8]) {
         if planner != nil, !isSkippingTransaction {
+            buffer.withUnsafeBytes(recordSchemaChanges)
             let next = typeOfEvent(at: header.eventBytes)
             let endsStatement = buffer.withUnsafeBytes { splitter.begin($0, nextType: { next }) { appendEvent($0, &out) } }
             if endsStatement { endPatch = .init(eventBytes: header.eventBytes) }
@@ -213,6 +219,10 @@ package final class JournalReader: @unchecked Sendable {
             withUnsafeBytes(of: UInt8(0)) { packets.append($0, sequence: &packetSequence, into: &out) }
         }
         partialEvent = (EventChecksumVerifier(eventBytes: header.eventBytes), packets)
+    }
+
+    private func recordSchemaChanges(_ event: UnsafeRawBufferPointer) {
+        for scope in SchemaScope.changed(by: event) { schemaChanges.append((position.sequence, scope)) }
     }
 
     /// Returns the type of the event at this offset from the buffer's start, even if the buffer ends before it.
@@ -333,6 +343,7 @@ package final class JournalReader: @unchecked Sendable {
         default:
             guard !isSkippingTransaction else { return }
             guard planner != nil else { return appendEvent(event, &out) }
+            recordSchemaChanges(event)
             splitter.forward(event, nextType: { typeOfEvent(at: end) }, Digests.crc32) { appendEvent($0, &out) }
         }
     }

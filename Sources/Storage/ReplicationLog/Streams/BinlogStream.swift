@@ -8,6 +8,7 @@ import MariaDBConnector
 import NodeConfig
 import NodeLogging
 import Replication
+import SchemaCatalog
 import SystemIO
 
 /// Streams the master's binlog from a given position as link frames. A lost binlog reader is reopened at the same position.
@@ -26,6 +27,8 @@ import SystemIO
         package var onSynced: @LoopActor (Position) -> Void = { _ in }
         /// Called when the database skipped sequence numbers before a waiting commit. No other node accepts that transaction.
         package var onSequenceGap: @LoopActor (String) -> Void = { _ in }
+        /// Whether the stream tells the `SchemaReader` about DDL.
+        package var reportsDDL: Bool = false
         package var isDatabaseReady: @LoopActor () -> Bool = { true }
         /// Called when the master's binlog lacks the next transaction or cannot be shipped.
         package let onBinlogUnavailable: @LoopActor (String) -> Void
@@ -74,6 +77,8 @@ import SystemIO
     private var mayReadAhead = true
     /// The last transaction that the database sent, and has therefore synced, and the last such position reported to the consumer.
     private var (syncedPosition, reportedSyncedPosition) = (Position.start, Position.start)
+    /// The database has sent everything up to here.
+    package var lastSent: Position { max(syncedPosition, streamStart) }
     package private(set) var formatDescriptionFrame: [UInt8] = []
 
     /// `serverID` must differ from that of every other binlog reader. `gathers` enables batching under load, for a caught-up consumer.
@@ -128,6 +133,9 @@ import SystemIO
         let step = try groupTracker.received(event)
         let isWhole = EventHeader(event)?.eventBytes == event.count
         if !isWhole { largeEventHandling = .leftOut }
+        if consumer?.reportsDDL == true, case let scopes = SchemaScope.changed(by: event), !scopes.isEmpty {
+            replicationLog.database.schema.invalidate(scopes)
+        }
         if let again = skipIfAlreadyRead(step, wantsAck) { return again }
         switch step {
         case .ignored: return true

@@ -26,6 +26,7 @@ import TextProtocol
     private(set) lazy var service = ClientService(
         SessionEnvironment(loop, common, NodeServices(delegate: self, logins: self, admin: self), facts, log: NodeLog(level: .critical, json: false)))
     let common: SharedClientState
+    private let schema: SchemaReader
     private var listener: Listener?
     /// What a linearizable read is to see; nil: nobody confirms anything.
     var confirmed: Position? = .start
@@ -47,7 +48,8 @@ import TextProtocol
         settings.failover.clientWaitForMasterMs = 500
         change(&settings)
         let kept = settings
-        let node = try await onLoop { TestNode($0, role, kept) }
+        let schema = try await server.readSchema()
+        let node = try await onLoop { TestNode($0, role, kept, schema) }
         var target = server.target(setup: [defaults.connectionSetupSQL(statementMs: 0, waitTimeoutS: 1000)])
         if role == .slave { target.setupStatements.append("SET SESSION TRANSACTION READ ONLY") }
         node.service.use(
@@ -56,11 +58,12 @@ import TextProtocol
         return node
     }
 
-    private init(_ loop: EventLoop, _ role: Role, _ settings: NodeSettings) {
+    private init(_ loop: EventLoop, _ role: Role, _ settings: NodeSettings, _ schema: SchemaReader) {
         self.loop = loop
+        self.schema = schema
         facts = NodeFacts(settings, id: .unassigned, uuid: "0123456789", address: "127.0.0.1:1")
         (facts.statementRole, facts.reportedRole, facts.hasServedClients, facts.isDatabaseUp) = (role, role == .master ? .master : .slave, true, true)
-        common = SharedClientState(AppliedPosition(), connectionsMax: settings.pool.connectionsMax, outputBytes: 1 << 20)
+        common = SharedClientState(AppliedPosition(), connectionsMax: settings.pool.connectionsMax, outputBytes: 1 << 20, schema: schema.shared)
     }
 
     /// The node is another from now on.
@@ -95,6 +98,7 @@ import TextProtocol
         stopListening()
         for session in Array(service.sessions.values) { session.client?.close() }
         service.environment.shutDown()
+        schema.setTarget(nil, isNewRun: false)
     }
 
     // MARK: What sessions ask

@@ -24,9 +24,7 @@ struct RepetitionTests {
     }
 
     private func looks(_ sql: String) -> [String] {
-        (sorted(sql).classification?.determinism.tablePreconditions ?? []).compactMap {
-            // CascadeChangeTests covers this one.
-            if case .hasReplicableCascades = $0.requirement { return nil }
+        (sorted(sql).classification?.determinism.tablePreconditions ?? []).map {
             let database = $0.database.map { String(decoding: $0, as: UTF8.self) + "." } ?? ""
             let requirement = if case .hasReplicableColumns = $0.requirement { "hasReplicableColumns" } else { "\($0.requirement)" }
             return "\(database)\(String(decoding: $0.table, as: UTF8.self)): \(requirement)"

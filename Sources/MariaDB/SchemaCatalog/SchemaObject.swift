@@ -1,0 +1,145 @@
+import ClusterModel
+import StatementGate
+
+/// What a node knows of a routine, or of a table with its triggers and defaults. A table without any trait has no such entry.
+package struct SchemaObject: Sendable {
+    package let name: ObjectName
+    let isRoutine: Bool
+    package internal(set) var traits: SchemaTraits = []
+    /// The columns whose defaults call `NEXTVAL()`.
+    package private(set) var drawingColumns: [TableDescription.Column] = []
+    private(set) var triggerNames: [String] = []
+    /// The name of a routine without its accents.
+    private(set) var plainName: String?
+    /// The names in the texts that run when a statement names the object.
+    private(set) var mentions: [Mentions] = []
+    /// A function, a procedure and a package can have the same name.
+    private var bodies: [(text: String, sqlMode: String)] = []
+
+    init(_ name: ObjectName, isRoutine: Bool) {
+        self.name = name
+        self.isRoutine = isRoutine
+    }
+
+    /// A routine passes its caller's count on only to those that it calls before it has replaced that count.
+    func callees(inheriting count: EarlierCounts) -> [Mentions] {
+        zip(openings(for: count), mentions).map { opening, all in opening.map { Mentions($0.calledNames, in: Array(name.database.utf8)) } ?? all }
+    }
+
+    private func openings(for count: EarlierCounts) -> [ProgramOpening?] {
+        bodies.map { ProgramOpening(Array($0.text.utf8), for: count, mode: LexicalMode(sqlMode: $0.sqlMode)) }
+    }
+
+    // MARK: Reading
+
+    /// The regular expressions that find traits in a definition. `PASSWORD` and `DEFAULT ROLE` may follow a comma or a comment.
+    private static let patterns: [SchemaTraits: String] = [
+        .readsLastValue: "(?<![[:alpha:]_$])(lastval|currval|previous[[:space:]]+value)(?![[:alnum:]_$])",
+        // The server stores the call of a stored function as `name`(…).
+        .sessionView: "(last_insert_id|row_count|found_rows|connection_id|lastval|nextval)[(]|`[(]",
+        .runsDynamicSQL: "(?<![[:alpha:]_$])execute(?![[:alnum:]_$])",
+        .leavesState: "@|get_lock|temporary|prepare|execute|transaction[[:space:]]+(isolation|read)|nextval|next[[:space:]]+value|sys`?[.]",
+        .leavesMoreThanVariables: "temporary|get_lock|prepare|execute|transaction[[:space:]]+(isolation|read)|set[[:space:]]+role",
+        .assignsVariable: """
+        (?<!@)@[^@=;]{1,66}:=|(set|diagnostics|condition[[:space:]]+[^[:space:]]+|,)[[:space:]]*@[[:alnum:]_$.`]+[[:space:]]*=\
+        |into[[:space:]]*([[:alnum:]_$`]+[[:space:]]*,[[:space:]]*)*@|call[[:space:]][^;]*[(,][[:space:]]*@[^@]
+        """,
+        .defines: """
+        (?<![[:alnum:]_$])((create|drop)(?![[:space:]]+temporary[[:space:]])|alter|truncate(?![[:space:]]*[(])|rename|grant|revoke\
+        |analyze|repair|optimize|execute|execute_prepared_stmt|create_synonym_db)(?![[:alnum:]_$])\
+        |(set|,|[*]/|[#-].*)[[:space:]]*(password[[:space:]]*(=|:=|for|[/#-])|default[[:space:]]*(role|[/#-]))
+        """,
+        // `ProgramOpening` examines the routines that match one of these.
+        SchemaTraits(reading: .foundRows): "found_rows", SchemaTraits(reading: .rowCount): "row_?count",
+        SchemaTraits(reading: .conditions): "diagnostics|warning|error(s|_count)",
+    ]
+
+    /// Returns two expressions: the definition, and those of the traits that it has.
+    private static func fields(_ column: String, _ traits: SchemaTraits) -> String {
+        let text: String = "CONVERT(\(column) USING utf8mb4) COLLATE utf8mb4_general_ci"
+        let terms: [String] = traits.members.map { "IFNULL(\(text) REGEXP '\(patterns[$0] ?? "")', 1) * \($0.rawValue)" }
+        return "\(text), \(terms.joined(separator: " + "))"
+    }
+
+    private mutating func addDefinition(_ row: [String?]) {
+        mentions.append(Mentions(definition: row[2] ?? "", in: name.database))
+        traits.formUnion(SchemaTraits(rawValue: row[3].flatMap { UInt32($0) } ?? 0))
+    }
+
+    /// `body_utf8` lacks the escapes of its strings. `body` has the client's character set, and any byte is valid in latin1.
+    package static func routinesSQL(_ scope: SchemaScope) -> String {
+        let traits: SchemaTraits = SchemaTraits(patterns.keys).subtracting(.sessionView)
+        return """
+            SELECT db, name, \(fields("IF(db = 'sys', '', body_utf8)", traits)), type, IF(db = 'sys', '', CONVERT(body USING latin1)), sql_mode, \
+            CONVERT(WEIGHT_STRING(name) USING ucs2) FROM mysql.proc WHERE \(scope.condition("db", "name")) AND (db <> 'sys' OR type = 'PROCEDURE')
+            """
+    }
+
+    package static func routines(_ rows: [[String?]]) -> [SchemaObject] {
+        Dictionary(grouping: rows, by: ObjectName.init).map { name, rows in
+            var routine: SchemaObject = SchemaObject(name, isRoutine: true)
+            for row in rows {
+                routine.addDefinition(row)
+                routine.bodies.append((row[5] ?? "", row[6] ?? ""))
+                routine.plainName = row[7]
+                if row[4] != "PROCEDURE" { routine.traits.insert(.function) }
+            }
+            for count in EarlierCounts.all.members where routine.traits.contains(SchemaTraits(reading: count)) {
+                if routine.openings(for: count).allSatisfy({ $0?.readsCount == false }) { routine.traits.remove(SchemaTraits(reading: count)) }
+            }
+            // The server's own procedures use user variables.
+            if name.database == "sys" {
+                routine.traits = ["execute_prepared_stmt", "create_synonym_db"].contains(name.name) ? [.leavesState, .defines] : .leavesState
+            }
+            return routine
+        }
+    }
+
+    package static func tablesQuery(_ scope: SchemaScope) -> TableQuery { TableQuery(where: condition(scope), []) }
+
+    /// Returns the queries for the triggers, the defaults and the views of the tables that `tablesQuery` has found.
+    package static func definitionsSQL(_ scope: SchemaScope, _ tables: [TableDescription]) -> [String] {
+        let inherited: SchemaTraits = [.readsLastValue, .leavesMoreThanVariables]
+        let triggers: String = """
+            SELECT EVENT_OBJECT_SCHEMA, EVENT_OBJECT_TABLE, \(fields("ACTION_STATEMENT", inherited)), TRIGGER_NAME, EVENT_MANIPULATION \
+            FROM information_schema.TRIGGERS WHERE \(condition(scope, "EVENT_OBJECT_SCHEMA", "EVENT_OBJECT_TABLE"))
+            """
+        let views: String = """
+            SELECT TABLE_SCHEMA, TABLE_NAME, \(fields("VIEW_DEFINITION", inherited.union(.sessionView))) FROM information_schema.VIEWS \
+            WHERE \(condition(scope))
+            """
+        // The server would open a view's tables to list its columns, and it logs a TRUNCATE when it first opens a MEMORY table.
+        let skipped: [String] = tables.filter { $0.type == "VIEW" }.map { Quoting.stringLiteral($0.name.database + "\0" + $0.name.name) }
+        let isTable: String = "BINARY CONCAT(TABLE_SCHEMA, x'00', TABLE_NAME) NOT IN (\((skipped + ["''"]).joined(separator: ", ")))"
+        let defaults: String = TableQuery.columnsSQL(where: "\(condition(scope)) AND \(isTable) AND COLUMN_DEFAULT LIKE '%val(`%'")
+        return tables.isEmpty ? [] : [triggers, defaults] + (skipped.isEmpty ? [] : [views])
+    }
+
+    /// - Parameter results: the rows of each of `definitionsSQL`.
+    package static func tables(_ tables: [TableDescription], _ results: [[[String?]]]) -> [SchemaObject] {
+        let rows: [[ObjectName: [[String?]]]] = (results + [[], [], []]).map { Dictionary(grouping: $0, by: ObjectName.init) }
+        return tables.compactMap { table in
+            var object: SchemaObject = SchemaObject(table.name, isRoutine: false)
+            object.traits = ["SEQUENCE": .sequence, "VIEW": .view, "SYSTEM VERSIONED": .versioned][table.type] ?? []
+            if !table.isTransactional, !table.engine.isEmpty { object.traits.insert(.nonTransactional) }
+            if table.engine == "MEMORY", table.type == "BASE TABLE" { object.traits.insert(.memory) }
+            for trigger in rows[0][table.name, default: []] {
+                object.addDefinition(trigger)
+                object.triggerNames.append(trigger[4] ?? "")
+                object.traits.formUnion(trigger[5] == "INSERT" ? [.hasTrigger, .hasInsertTrigger] : .hasTrigger)
+            }
+            for column in rows[1][table.name, default: []].map(TableDescription.Column.init) {
+                object.mentions.append(Mentions(definition: column.defaultExpression, in: table.name.database))
+                if column.defaultExpression.contains("lastval(") { object.traits.insert(.readsLastValue) }
+                if column.defaultExpression.contains("nextval(") { object.drawingColumns.append(column) }
+            }
+            if !object.drawingColumns.isEmpty { object.traits.insert(.drawsByDefault) }
+            for view in rows[2][table.name, default: []] { object.addDefinition(view) }
+            return object.traits.isEmpty && object.mentions.isEmpty ? nil : object
+        }
+    }
+
+    private static func condition(_ scope: SchemaScope, _ database: String = "TABLE_SCHEMA", _ name: String = "TABLE_NAME") -> String {
+        "\(scope.condition(database, name)) AND \(database) NOT IN \(SchemaScope.systemDatabasesSQL)"
+    }
+}

@@ -1,0 +1,56 @@
+import ClusterModel
+package import StatementGate
+
+/// A part of the schema that is read as a whole.
+package struct SchemaScope: Hashable, Sendable {
+    package enum Kind: Sendable {
+        /// Views and sequences count as tables, and a trigger belongs to its table.
+        case tables
+        case routines
+        /// The table that has the trigger of this name.
+        case trigger
+    }
+
+    package static let everything: [SchemaScope] = [SchemaScope(.tables), SchemaScope(.routines)]
+    package static let systemDatabasesSQL: String = "('mysql', 'information_schema', 'performance_schema', 'sys')"
+
+    package let kind: Kind
+    /// Nil stands for all.
+    package let database: String?, name: String?
+
+    package init(_ kind: Kind, database: String? = nil, name: String? = nil) {
+        self.kind = kind
+        self.database = database
+        self.name = name
+    }
+
+    package static func table(_ name: ObjectName) -> SchemaScope { SchemaScope(.tables, database: name.database, name: name.name) }
+
+    /// Returns the parts that a logged statement may have changed.
+    ///
+    /// - Parameter isUTF8: whether the statement's text is. Otherwise only ASCII names are known.
+    package static func changed(by statement: LoggedStatement, isUTF8: Bool) -> [SchemaScope] {
+        guard let (type, objects) = statement.definedObjects else { return [] }
+        guard !objects.isEmpty else { return everything }
+        let known: (String?) -> String? = { isUTF8 || $0?.utf8.allSatisfy { $0 < 0x80 } == true ? $0 : nil }
+        return objects.flatMap { object -> [SchemaScope] in
+            let (database, name): (String?, String?) = (known(object.database), known(object.table))
+            let kinds: [Kind] =
+                switch type {
+                case .database: [.tables, .routines]
+                case .routine: [.routines]
+                case .trigger where database != nil && name != nil: [.trigger]
+                case .table, .trigger: [.tables]
+                }
+            return kinds.map { SchemaScope($0, database: database, name: database == nil ? nil : name) }
+        }
+    }
+
+    /// Returns SQL on the two columns that have the names of an object's database and of the object.
+    package func condition(_ databaseColumn: String = "TABLE_SCHEMA", _ nameColumn: String = "TABLE_NAME") -> String {
+        let terms: [String] = [(databaseColumn, database), (nameColumn, name)].compactMap { column, value in
+            value.map { "\(column) = \(Quoting.stringLiteral($0))" }
+        }
+        return terms.isEmpty ? "TRUE" : terms.joined(separator: " AND ")
+    }
+}
