@@ -42,7 +42,7 @@ comparisons=(
     contended compare_contended own-loop compare_own_loop loops compare_loops
     insert compare_insert
     replication-cost-1 compare_replication_cost_1 replication-cost-8 compare_replication_cost_8 replication-cost-32 compare_replication_cost_32
-    quorum-1 compare_quorum_1 quorum-8 compare_quorum_8 quorum-32 compare_quorum_32
+    quorum-1 compare_quorum_1 quorum-8 compare_quorum_8 quorum-32 compare_quorum_32 stall compare_stall
     tls-8 compare_tls_8 tls-32 compare_tls_32
     tls-select compare_tls_select tls-driver compare_tls_driver tls-storm compare_tls_storm tls-hellos compare_tls_hellos
     tls-idle compare_tls_idle half-open compare_half_open

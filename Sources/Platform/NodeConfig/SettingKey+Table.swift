@@ -216,7 +216,7 @@ extension SettingKey {
                 + "The master's value applies to the whole cluster."),
         SettingKey(
             "replication.ackTimeoutMs", \.replication.ackTimeoutMs, .integer(100...600_000), reloadable: true,
-            "How long a client waits for the quorum before it receives `NO-QUORUM`. The commit itself keeps waiting."),
+            "How long a client waits for a quorum that makes no progress before it receives `NO-QUORUM`. The commit itself keeps waiting."),
         SettingKey(
             "replication.applyLagMs", \.replication.applyLagMsMax, .integer(0...dayMs), reloadable: true,
             "The master slows writes so that the best electable slave can apply its backlog within this time. 0 turns that off."),

@@ -83,3 +83,29 @@ semisync_run() {
 compare_quorum_1() { compare_quorum 1 0.8; }
 compare_quorum_8() { compare_quorum 8 1.0; }
 compare_quorum_32() { compare_quorum 32 1.0; }
+
+# stall_of <side> <address> <socket>: notes the longest wait of three small writers beside one large INSERT.
+stall_of() {
+    ask_socket "$3" 'TRUNCATE sbtest.large'
+    begin_load small run "$2" --workload insert --connections 3 --rows "$rows" --seconds 90
+    sleep 2
+    ask_socket "$3" "INSERT INTO sbtest.large (body) SELECT REPEAT(MD5(seq), 32) FROM sbtest.seq_1_to_$((3 * rows))"
+    sleep 1
+    end_load small
+    note value stall "$1" "$pair" "$(calculate "$(figure max_us "$(<"$work/small.out")") / 1000000")"
+}
+
+compare_stall() {
+    local pair
+    need_quorum
+    start_server alone master 1
+    prepare "$(server_socket alone)"
+    note row stall "longest wait of 3 writers beside a transaction of $((3 * rows / 1000)) MB" 'one server with a binlog' s lower 3
+    for ((pair = 1; pair <= pairs; pair++)); do
+        progress "stall: pair $pair of $pairs"
+        stall_of ddbnode "$(node_at quorum)" "$(node_socket quorum)"
+        settle "$(node_socket quorum)" "$(node_socket quorum-slave1)" "$(node_socket quorum-slave2)"
+        stall_of against "$(server_at alone)" "$(server_socket alone)"
+    done
+    stop_and_forget alone
+}

@@ -36,6 +36,14 @@ extension ClusterTier {
             }
         }
 
+        @Test func `a cluster setting returns to its default on a former master`() throws {
+            try Cluster.runWithSchema(["SET GLOBAL lock_wait_timeout = 77"]) { cluster in
+                try cluster.switchOver(to: cluster.slave(1))
+                try Driver(cluster.slave(1)).run("SET GLOBAL lock_wait_timeout = DEFAULT")
+                for node in cluster.nodes { try waitUntil("\(node.name) has it") { try node.root("SELECT @@GLOBAL.lock_wait_timeout") == "86400" } }
+            }
+        }
+
         @Test func `logins on the former master wait for it`() throws {
             try Cluster.runWithSchema(Self.schema) { cluster in
                 try waitUntil("all vote") { try cluster.nodes.allSatisfy { try $0.status("members") == "1=voter 2=voter 3=voter" } }

@@ -28,6 +28,7 @@ ddbnode import start "$node" "${from[@]}" >start.log 2>&1 &
 pids[start]=$!
 for victim in source master; do
     eventually 120 is_copying
+    old -e 'LOCK TABLES shop.a WRITE NOWAIT' || fail "the copy keeps its lock on a table that it has finished"
     kill_and_restart $victim
 done
 kill_and_restart slave

@@ -13,14 +13,30 @@ from ScriptHarness.checks import CheckError, exit_on_failure, require
 from ScriptHarness.cluster import ROOT
 from ScriptHarness.rig import Rig, rig
 
-from . import applications, distance, faults, firewall, frameworks, keepalived, names, operations, oracles, percona, restore, sandbox, upgrade
+from . import (
+    applications,
+    distance,
+    faults,
+    firewall,
+    frameworks,
+    keepalived,
+    names,
+    operations,
+    oracles,
+    percona,
+    restore,
+    sandbox,
+    sizes,
+    soak,
+    upgrade,
+)
 
 # A scenario also receives whether this is the long form.
 SCENARIOS: dict[str, Callable[[Rig, bool], str]] = {
     "sandbox": sandbox.run, "logins": oracles.logins, "names": names.run, "mysqltest": oracles.mysqltest, "drivers": oracles.drivers,
     "replay": oracles.replay, "faults": faults.run, "applications": applications.run, "percona": percona.run, "restore": restore.run,
     "firewall": firewall.run, "operations": operations.run, "upgrade": upgrade.run, "keepalived": keepalived.run, "distance": distance.run,
-    "frameworks": frameworks.run}
+    "frameworks": frameworks.run, "sizes": sizes.run, "soak": soak.run}
 
 
 @exit_on_failure("rig")

@@ -31,7 +31,7 @@ final class RowComparison: Sendable {
     func run(on target: BlockingConnection, _ progress: ImportProgress, meanwhile: () throws(OperationFailure) -> Void)
         throws(OperationFailure) -> Outcome
     {
-        try target.run("START TRANSACTION WITH CONSISTENT SNAPSHOT", "SAVEPOINT start")
+        try target.run("SET SESSION sql_log_bin=0", "START TRANSACTION WITH CONSISTENT SNAPSHOT", "SAVEPOINT start")
         let outcome: Pending<Outcome> = Pending { [self] () throws(OperationFailure) in
             defer {
                 // The follower may be waiting for a metadata lock of this transaction.

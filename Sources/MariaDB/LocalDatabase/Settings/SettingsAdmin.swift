@@ -19,7 +19,9 @@ package import StatementGate
     private var isSchedulerOn: Bool?
     private var areEventsRestored = false
 
-    package init(_ loop: EventLoop, _ target: DatabaseTarget) {
+    /// - Parameter former: the one that has served the same run of the server, and knows its values from before any setting.
+    package init(_ loop: EventLoop, _ target: DatabaseTarget, after former: SettingsAdmin?) {
+        if let former { (valuesAtStart, applied, refusals) = (former.valuesAtStart, former.applied, former.refusals) }
         var target = target
         target.setupStatements.append("SET SESSION lock_wait_timeout=1, innodb_lock_wait_timeout=2")
         connection = ControlConnection(loop)

@@ -28,7 +28,7 @@ import StatementGate
 
     private let context: NodeContext
     private unowned let delegate: any ClusterSettingsDelegate
-    private var admin: SettingsAdmin?
+    private var admin: SettingsAdmin?, formerAdmin: SettingsAdmin?
     /// The first task is running. A session adds at most one at a time.
     private var tasks: [@LoopActor (@escaping Completion) -> Void] = []
     private var lastCheck: (position: Position, duty: Duty, atMs: Int)?
@@ -55,9 +55,10 @@ import StatementGate
     var table: AdminTable { AdminTable(["name", "value"], (admin?.applied.all ?? []).sorted { $0.name < $1.name }.map { [$0.name, $0.value] }) }
 
     /// Nil means that the database is down.
-    func setTarget(_ target: DatabaseTarget?) {
+    func setTarget(_ target: DatabaseTarget?, isNewRun: Bool) {
+        formerAdmin = isNewRun ? nil : admin ?? formerAdmin
         admin.take()?.close()
-        admin = target.map { SettingsAdmin(context.loop, $0) }
+        admin = target.map { SettingsAdmin(context.loop, $0, after: formerAdmin) }
         lastCheck = nil
         lastError = nil
         blockedAssignments = []

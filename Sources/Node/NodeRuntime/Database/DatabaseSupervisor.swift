@@ -109,7 +109,6 @@ import SessionRuntime
         switch event {
         case .up(let version):
             self.version = version
-            driftMonitor.serverStarted()
             // Without another copy, a restart is the operator's way to end a report. If that cannot be stored, the report stays.
             if context.membership.configuration.members.count == 1 { try? context.replicationLog.crashRecovery.databaseReconciled() }
             context.replicationLog.crashRecovery.databaseStarted()
@@ -135,13 +134,14 @@ import SessionRuntime
 
     /// Points the node's own connections at the database, or closes them.
     private func connect(to target: DatabaseTarget?) {
+        let isNewRun: Bool = target != nil && database.server?.hasResumed != true
+        if isNewRun { driftMonitor.serverStarted() }
         node.importKeeper.stopWorker()
         database.control.setTarget(target)
         memoryTables.connection.setTarget(target)
-        clusterSettings.setTarget(target)
+        clusterSettings.setTarget(target, isNewRun: isNewRun)
         database.probe.setTarget(target)
         cascadeCheck.connection.setTarget(target)
-        let isNewRun: Bool = target != nil && database.server?.hasResumed != true
         database.schema.setTarget(target, isNewRun: isNewRun)
         tableCheck.setTarget(target, isNewRun: isNewRun, afterCrash: database.server?.startedAfterCrash ?? false)
         node.clientAccess.setAdministratorTarget(by: target)
