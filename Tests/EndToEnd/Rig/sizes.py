@@ -45,8 +45,8 @@ def source(rig: Rig, databases: int) -> Iterator[None]:
     machine.power_on()
     options = ["--no-defaults", "--user=root", f"--datadir={SOURCE}"]
     machine.run("mariadb-install-db", *options, "--skip-test-db", "--skip-name-resolve", "--auth-root-authentication-method=normal")
-    machine.run("systemd-run", "/usr/sbin/mariadbd", *options, f"--socket={SOURCE}/socket", "--log-bin=log", "--binlog-format=ROW", "--skip-name-resolve",
-                "--innodb-flush-log-at-trx-commit=0", "--sync-frm=0")
+    machine.run("systemd-run", "/usr/sbin/mariadbd", *options, f"--socket={SOURCE}/socket", "--log-bin=log", "--binlog-format=ROW",
+                "--skip-name-resolve", "--innodb-flush-log-at-trx-commit=0", "--sync-frm=0")
     with wait("the source serves", lambda: Client(machine.path(f"{SOURCE}/socket"))) as root:
         mover = [f"CREATE USER mover IDENTIFIED BY '{ADMIN_PASSWORD}'", "GRANT ALL ON *.* TO mover WITH GRANT OPTION"]
         for sql in itertools.chain(mover, *map(definitions, range(databases))):
@@ -143,7 +143,7 @@ def measure(rig: Rig, databases: int) -> tuple[Figures, Figures]:
         pauses, files = zip(*(longest_pause(rig, change) for _ in range(REPETITIONS)), strict=True)
         times[name], counts[f"files opened by a {name}"] = statistics.median(pauses), max(files)
     rig.make_master(first)
-    times["restart"] = timed(lambda: (last.stop(), last.start(), rig.status()))
+    times["restart"] = timed(last.stop) + timed(last.start) + timed(rig.status)
     times["doctor"] = timed(partial(first.machine.attempt, "ddbnode", "doctor"))
     times["verify"] = timed(partial(command, first, "verify", first.directory))
     return times, counts
@@ -152,7 +152,8 @@ def measure(rig: Rig, databases: int) -> tuple[Figures, Figures]:
 def run(rig: Rig, _: bool) -> str:
     databases = int(os.environ.get("DATABASES", "1000"))
     (small, small_counts), (large, large_counts) = measure(rig, databases // 10), measure(rig, databases)
-    lines = [f"{name:28} {small[name]:9.4f} s {large[name]:9.4f} s {large[name] / small[name]:6.2f} of {12 if name in LINEAR else 1.5}" for name in small]
+    lines = [f"{name:28} {small[name]:9.4f} s {large[name]:9.4f} s {large[name] / small[name]:6.2f} of {12 if name in LINEAR else 1.5}"
+             for name in small]
     lines += [f"{name:28} {count:9.0f}   {large_counts[name]:9.0f}" for name, count in small_counts.items()]
     report = "\n".join([f"{databases} and {databases * 10} tables", *lines])
     require(all(large_counts[name] <= 1.5 * count for name, count in small_counts.items()), f"a count grows with the size: {report}")
