@@ -70,11 +70,9 @@ package struct Table: Equatable, Sendable {
     }
 
     /// The databases that belong to a server or to a node, and are not imported.
-    package static let systemDatabases: [String] = [
-        "mysql", "information_schema", "performance_schema", "sys", "ddbnode",
-    ]
+    package static let systemDatabases: [String] = SchemaScope.systemDatabases + ["ddbnode"]
     package static func isImported(_ column: String) -> String {
-        "\(column) NOT IN (\(systemDatabases.map { "'\($0)'" }.joined(separator: ", ")))"
+        "\(column) NOT IN \(SchemaScope.reservedDatabasesSQL)"
     }
 
     package static func all(on server: BlockingConnection) throws(OperationFailure) -> [Table] {

@@ -1,6 +1,7 @@
 import DataDirectory
 package import EventLoop
 package import MariaDBConnector
+import SchemaCatalog
 
 /// Records whether the database was empty when its binlog began.
 ///
@@ -15,7 +16,7 @@ package import MariaDBConnector
         case tables
     }
 
-    private static let notSystemSchemaSQL = "NOT IN ('mysql','information_schema','performance_schema','sys','ddbnode')"
+    private static let notSystemSchemaSQL = "NOT IN \(SchemaScope.reservedDatabasesSQL)"
 
     private let control: ControlConnection
     private let isPrivate: Bool

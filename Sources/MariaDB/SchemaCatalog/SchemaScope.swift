@@ -12,7 +12,13 @@ package struct SchemaScope: Hashable, Sendable {
     }
 
     package static let everything: [SchemaScope] = [SchemaScope(.tables), SchemaScope(.routines)]
-    package static let systemDatabasesSQL: String = "('mysql', 'information_schema', 'performance_schema', 'sys')"
+    package static let systemDatabases: [String] = ["mysql", "information_schema", "performance_schema", "sys"]
+    package static let systemDatabasesSQL: String = listSQL(systemDatabases)
+    /// These also include the node's own database.
+    package static let reservedDatabasesSQL: String = listSQL(systemDatabases + ["ddbnode"])
+
+    /// `information_schema` ignores case, but `Sys` is a user's database.
+    private static func listSQL(_ databases: [String]) -> String { "(\(databases.map { "BINARY '\($0)'" }.joined(separator: ", ")))" }
 
     package let kind: Kind
     /// Nil stands for all.

@@ -13,26 +13,40 @@ extension ClusterTier {
         @Test func `the former master's database keeps running, as a slave's`() throws {
             try Cluster.runWithSchema(Self.schema) { cluster in
                 let (servers, slaveSettings) = (cluster.nodes.map(\.databasePID), try cluster.slave(1).root(Self.settings))
-                let prepared = try Driver(cluster.master, database: "d")
-                for sql in ["XA START 'x'", "INSERT INTO t VALUES (-1, 0)", "XA END 'x'", "XA PREPARE 'x'"] { try prepared.run(sql) }
-                try prepared.reset()
                 for target in [cluster.slave(1), cluster.master, cluster.slave(2), cluster.master, cluster.slave(1)] {
                     let old = try cluster.waitForLeader()
                     try cluster.switchOver(to: target)
                     #expect(try old.root(Self.settings) == slaveSettings)
                     for node in cluster.nodes { try Driver(node, database: "d").run("INSERT INTO t (v) VALUES (1)") }
                 }
-                try Driver(cluster.slave(1)).run("XA COMMIT 'x'")
                 try cluster.requireSameEverywhere()
-                #expect(try cluster.master.root("SELECT COUNT(*) FROM d.t") == "17")
+                #expect(try cluster.master.root("SELECT COUNT(*) FROM d.t") == "16")
                 #expect(cluster.nodes.map(\.databasePID) == servers)
                 for node in cluster.nodes { #expect(!node.logText.contains("level=error"), "\(node.name)") }
 
                 try cluster.master.killDatabase()
                 try Driver(cluster.slave(1), database: "d").run("INSERT INTO t (v) VALUES (2)")
-                try waitUntil("it has restarted as a slave's") { (try? cluster.master.root("SELECT COUNT(*) FROM d.t")) == "18" }
+                try waitUntil("it has restarted as a slave's") { (try? cluster.master.root("SELECT COUNT(*) FROM d.t")) == "17" }
                 #expect(try cluster.master.root(Self.settings) == slaveSettings)
                 try cluster.requireSameEverywhere()
+            }
+        }
+
+        @Test func `a former master keeps only the prepared transactions that are in the log`() throws {
+            try Cluster.runWithSchema(Self.schema) { cluster in
+                func prepare(_ xid: String, _ statement: String, on node: NodeProcess) throws {
+                    let client = try Driver(node, database: "d")
+                    for sql in ["XA START '\(xid)'", statement, "XA END '\(xid)'", "XA PREPARE '\(xid)'"] { try client.run(sql) }
+                    try client.reset()
+                }
+                try prepare("empty", "SELECT * FROM t", on: cluster.master)
+                try prepare("full", "INSERT INTO t VALUES (-1, 0)", on: cluster.master)
+                try cluster.switchOver(to: cluster.slave(1))
+                try prepare("empty", "INSERT INTO t VALUES (-2, 0)", on: cluster.slave(1))
+                for xid in ["empty", "full"] { try Driver(cluster.slave(1)).run("XA COMMIT '\(xid)'") }
+                try cluster.requireSameEverywhere()
+                #expect(try cluster.master.root("SELECT COUNT(*) FROM d.t") == "3")
+                #expect(!cluster.master.logText.contains("XAER_DUPID"))
             }
         }
 

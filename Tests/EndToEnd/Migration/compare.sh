@@ -13,6 +13,7 @@ old -e "CREATE USER mover IDENTIFIED BY 'mover secret', local@'127.0.0.1' IDENTI
 old shop -e "CREATE DEFINER = u5 VIEW of_function AS SELECT doubled(1) AS n; GRANT EXECUTE ON FUNCTION doubled TO u5; GRANT SELECT ON of_function TO u5;
     CREATE DEFINER = u5 VIEW of_view AS SELECT n FROM of_function; CREATE DEFINER = reading PROCEDURE of_role() DO 1;
     SET timestamp = UNIX_TIMESTAMP() - 864000; CREATE USER aged IDENTIFIED BY 'p' PASSWORD EXPIRE INTERVAL 3 DAY; SET GLOBAL max_password_errors = 3"
+old -e 'CREATE DATABASE Sys; CREATE TABLE Sys.kept (i INT PRIMARY KEY) SELECT 7 AS i'
 start_node 1
 eventually 60 ddbnode console "$work/node1" -e 'DO 1'
 start_node 2
@@ -68,6 +69,7 @@ refuse 'shop.exact:options' import cutover --yes --accept shop.exac --accept sho
 expect 'shop.exact:options was accepted' import cutover --yes --accept shop.exact:options
 await_position 2
 same "SELECT AUTO_INCREMENT FROM information_schema.TABLES WHERE TABLE_NAME = 'customer'; SELECT * FROM shop.counter; SELECT * FROM shop.invoice"
+same 'SELECT * FROM Sys.kept'
 for number in 0 1; do
     eventually 10 expect $'ab\tJanuar\tlocal@127.0.0.1' mariadb --no-defaults -h 127.0.0.1 -P $((port + 100 + number)) -ulocal -pp -N \
         -e "SELECT 'a' || 'b', MONTHNAME('2020-01-01'), CURRENT_USER() FROM \"shop\".counter"

@@ -167,8 +167,8 @@ struct SourceCheck {
         things: String, reason: String
     )] {
         let systemObjects: String = """
-            SELECT CONCAT(TABLE_SCHEMA, '.', TABLE_NAME) FROM information_schema.TABLES WHERE TABLE_SCHEMA IN ('mysql', 'sys') \
-            UNION SELECT CONCAT(ROUTINE_SCHEMA, '.', ROUTINE_NAME) FROM information_schema.ROUTINES WHERE ROUTINE_SCHEMA IN ('mysql', 'sys')
+            SELECT CONCAT(TABLE_SCHEMA, '.', TABLE_NAME) FROM information_schema.TABLES WHERE BINARY TABLE_SCHEMA IN ('mysql', 'sys') \
+            UNION SELECT CONCAT(ROUTINE_SCHEMA, '.', ROUTINE_NAME) FROM information_schema.ROUTINES WHERE BINARY ROUTINE_SCHEMA IN ('mysql', 'sys')
             """
         let groups: [(kind: String, names: [String], reason: String)] = [
             (

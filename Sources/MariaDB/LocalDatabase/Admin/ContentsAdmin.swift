@@ -2,10 +2,11 @@ import ClusterModel
 package import EventLoop
 package import MariaDBConnector
 package import MariaDBServer
+import SchemaCatalog
 
 /// Operations on the server's databases as a whole, for logical snapshots.
 @LoopActor package struct ContentsAdmin {
-    private static let systemSchemasSQL = "('mysql','information_schema','performance_schema','sys')"
+    private static let systemSchemasSQL = SchemaScope.systemDatabasesSQL
     private static let schemaFingerprintSQL = """
         SET STATEMENT group_concat_max_len=268435456 FOR SELECT MD5(GROUP_CONCAT(line ORDER BY line SEPARATOR '\\n')) AS mark FROM (\
         SELECT CONCAT_WS('/', 'database', schema_name) AS line FROM information_schema.schemata \

@@ -39,10 +39,14 @@ import MariaDBConnector
             pending.take()?(problem)
             connection.setTarget(nil)
         }
-        let timer: TimerID = loop.after(milliseconds: timeoutMs) { finish("its sessions did not end within \(timeoutMs) ms") }
-        connection.runInOrder(block + release + settle) { result in
-            loop.cancel(timer)
-            if case .failure(let error) = result { finish(error.messageText) } else { finish(nil) }
+        loop.after(milliseconds: timeoutMs) { finish("its sessions did not end within \(timeoutMs) ms") }
+        connection.queryInOrder(block + ["XA RECOVER"]) { result in
+            if case .failure(let error) = result { return finish(error.messageText) }
+            // One that has changed nothing is in no log. Only a restart forgets it, and its XID would stop the replica.
+            guard case .success(let rows) = result, rows.last?.isEmpty == true else { return finish("it has a prepared XA transaction") }
+            connection.runInOrder(release + settle) { result in
+                if case .failure(let error) = result { finish(error.messageText) } else { finish(nil) }
+            }
         }
     }
 }

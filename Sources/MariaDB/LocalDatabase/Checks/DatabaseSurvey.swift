@@ -24,7 +24,7 @@ package struct DatabaseSurvey: Sendable {
         "innodb_ft_min_token_size", "group_concat_max_len", "event_scheduler", "innodb_buffer_pool_size", "innodb_log_file_size",
     ]
     private static let tableQuery: TableQuery = TableQuery(
-        where: "TABLE_SCHEMA NOT IN \(SchemaScope.systemDatabasesSQL) AND TABLE_SCHEMA <> 'ddbnode'", [.sizes, .columns, .indexes],
+        where: "TABLE_SCHEMA NOT IN \(SchemaScope.reservedDatabasesSQL)", [.sizes, .columns, .indexes],
         columnCondition: "DATA_TYPE = 'timestamp' OR IS_GENERATED <> 'NEVER'")
     private static let queries: [String] = [
         "SHOW GLOBAL VARIABLES WHERE Variable_name IN (\(variableNames.map { "'\($0)'" }.joined(separator: ",")))",

@@ -23,8 +23,8 @@ package import NodeLogging
     /// A table whose engine is NULL has a damaged definition.
     private static let listTablesSQL = """
         SELECT TABLE_SCHEMA, TABLE_NAME, ENGINE FROM information_schema.TABLES WHERE TABLE_TYPE IN ('BASE TABLE', 'SYSTEM VERSIONED') \
-        AND TABLE_SCHEMA NOT IN ('information_schema', 'performance_schema', 'sys') \
-        AND (ENGINE IS NULL OR ENGINE IN ('InnoDB', 'MyISAM', 'Aria', 'ARCHIVE') OR ENGINE = 'CSV' AND TABLE_SCHEMA <> 'mysql')
+        AND BINARY TABLE_SCHEMA NOT IN ('information_schema', 'performance_schema', 'sys') \
+        AND (ENGINE IS NULL OR ENGINE IN ('InnoDB', 'MyISAM', 'Aria', 'ARCHIVE') OR ENGINE = 'CSV' AND BINARY TABLE_SCHEMA <> 'mysql')
         """
 
     private let connection: ControlConnection

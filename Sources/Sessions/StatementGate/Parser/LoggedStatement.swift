@@ -122,7 +122,7 @@ package struct LoggedStatement: Sendable {
             if word == "table" { effect.objects += tables(from: index + 1).prefix(1) }
             guard word == "rename", !["column", "index", "key"].contains(next) else { continue }
             effect.verbs.append(word)
-            effect.objects += tables(from: index + (next == "to" || next == "as" ? 2 : 1)).prefix(1)
+            effect.objects += tables(from: index + (next == "to" || next == "as" || tokens.isCharacter(index + 1, "=") ? 2 : 1)).prefix(1)
         }
         return effect
     }
@@ -158,8 +158,7 @@ package struct LoggedStatement: Sendable {
         if tokens.word(index) == "if" { index += tokens.word(index + 1) == "not" ? 3 : 2 }
         var objects: [Object] = []
         // `.t` is a table of the default database.
-        if tokens.isCharacter(index, ".") { index += 1 }
-        while let name = tokens.tableName(at: index) {
+        while let name = tokens.tableName(at: tokens.isCharacter(index, ".") ? index + 1 : index) {
             objects.append(Object(database: name.database.map(Self.text) ?? defaultDatabase, table: Self.text(name.table)))
             index = name.next + (["wait": 2, "nowait": 1][tokens.word(name.next)] ?? 0)
             guard tokens.isCharacter(index, ",") || tokens.word(index) == "to" else { break }

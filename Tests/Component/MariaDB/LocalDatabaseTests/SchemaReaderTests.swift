@@ -21,12 +21,13 @@ import Testing
             dice = dice &* 6_364_136_223_846_793_005 &+ 1_442_695_040_888_963_407
             return choices[Int(dice >> 33) % choices.count]
         }
-        func name() -> String { pick("", "", "a.", "`b-é`.") + pick("t", "T", "u", "`ü v`", "`view`") }
+        func name() -> String { pick("", "", "", ".", "a.", "`b-é`.") + pick("t", "T", "u", "`ü v`", "`view`") }
         let body = pick("DO 0", "SET @a = 1", "DO LASTVAL(a.s)", "DO ROW_COUNT()", "DO GET_LOCK('l', 0)")
         let options = pick("", "ENGINE=MEMORY", "ENGINE=MyISAM", "ENGINE=InnoDB", "WITH SYSTEM VERSIONING")
         return pick(
             "CREATE OR REPLACE TABLE \(name()) (i INT DEFAULT \(pick("0", "NEXTVAL(a.s)"))) \(options)", "CREATE TABLE \(name()) LIKE \(name())",
-            "CREATE TABLE \(name()) \(options) SELECT 1 AS i", "ALTER TABLE \(name()) \(options)", "ALTER TABLE \(name()) RENAME \(name())",
+            "CREATE TABLE \(name()) \(options) SELECT 1 AS i", "ALTER TABLE \(name()) \(options)",
+            "ALTER TABLE \(name()) RENAME \(pick("", "TO", "=", "AS")) \(name())",
             "RENAME TABLE \(name()) TO \(name()), \(name()) TO \(name())", "DROP TABLE IF EXISTS \(name()), \(name())", "DROP VIEW \(name())",
             "CREATE OR REPLACE SEQUENCE \(name())", "CREATE OR REPLACE VIEW \(name()) AS SELECT \(pick("1", "LAST_INSERT_ID()")) AS i",
             "CREATE OR REPLACE TRIGGER \(name()) BEFORE \(pick("INSERT", "DELETE")) ON \(name()) FOR EACH ROW \(body)", "DROP TRIGGER \(name())",
@@ -56,6 +57,15 @@ import Testing
                 seen.formUnion(expected)
             }
             #expect(seen.count { !$0.hasPrefix("`sys`") } > 40)
+            reader.setTarget(nil, isNewRun: false)
+        }
+    }
+
+    @Test func `a database that differs from the server's only in case is a user's`() async throws {
+        try await withServer { server in
+            for name in ["MySQL", "Sys"] { try await server.sql("CREATE DATABASE \(name); CREATE TABLE \(name).m (i INT) ENGINE=MEMORY") }
+            let reader = try await server.readSchema()
+            #expect(reader.shared.objects(with: .memory).map(\.name.database).sorted() == ["MySQL", "Sys"])
             reader.setTarget(nil, isNewRun: false)
         }
     }

@@ -66,6 +66,7 @@ struct SchemaIndexTests {
     @Test(arguments: [
         ("CREATE TABLE t (i INT)", "tables d.t"), ("RENAME TABLE a TO e.b, c TO a", "tables d.a, tables e.b, tables d.c, tables d.a"),
         ("ALTER TABLE e.t RENAME TO u", "tables e.t, tables d.u"), ("CREATE UNIQUE INDEX i ON e.t (i)", "tables e.t"),
+        ("ALTER TABLE t RENAME = u", "tables d.t, tables d.u"), ("RENAME TABLE .t TO .u", "tables d.t, tables d.u"),
         ("CREATE ALGORITHM=UNDEFINED DEFINER=`table`@`h` SQL SECURITY DEFINER VIEW `v` AS SELECT 1", "tables d.v"),
         ("DROP VIEW IF EXISTS v, e.w", "tables d.v, tables e.w"), ("DROP PACKAGE BODY k", "routines d.k"),
         ("CREATE DEFINER=`u`@`h` AGGREGATE FUNCTION IF NOT EXISTS `e`.`f`(x INT) RETURNS INT RETURN 1", "routines e.f"),
