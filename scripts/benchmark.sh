@@ -48,7 +48,7 @@ comparisons=(
     tls-idle compare_tls_idle half-open compare_half_open
     switchover compare_switchover failover compare_failover
     failover-slow compare_failover_slow failover-keyless compare_failover_keyless failover-readers compare_failover_readers
-    failover-silent compare_failover_silent elections compare_elections snapshot compare_snapshot archive compare_archive
+    failover-silent compare_failover_silent elections compare_elections snapshot compare_snapshot cold compare_cold archive compare_archive
     replay-master compare_replay_master replay-slave compare_replay_slave replay-insert compare_replay_insert
     gateway-point-select-16 compare_gateway_point_select_16 gateway-insert-1 compare_gateway_insert_1 gateway-insert-16 compare_gateway_insert_16
     gateway-read-write-16 compare_gateway_read_write_16 gateway-memory compare_gateway_memory

@@ -26,7 +26,9 @@ package struct Mentions: Sendable {
 
     private init(_ identifiers: Set<String>?, _ database: String?) {
         self.database = database
-        words = identifiers.map { identifiers in
+        words = identifiers.flatMap { identifiers in
+            // The names are then in a string.
+            if identifiers.isSuperset(of: ["execute", "immediate"]) { return nil }
             var words: Set<String> = [""]
             for identifier in identifiers {
                 words.formUnion(Self.words(identifier))
@@ -52,7 +54,10 @@ package struct Mentions: Sendable {
     private static func words(_ text: String) -> [String] {
         let isDigit: (UInt8) -> Bool = { $0 >= 0x30 && $0 <= 0x39 }
         let isWordByte: (UInt8) -> Bool = { $0 | 0x20 >= 0x61 && $0 | 0x20 <= 0x7a || isDigit($0) || $0 == 0x5f || $0 == 0x24 || $0 >= 0x80 }
-        // A version comment's number may adjoin a name.
-        return text.utf8.split { !isWordByte($0) }.map { String(decoding: $0.drop(while: isDigit), as: UTF8.self).lowercased() }
+        let at: UInt8 = UInt8(ascii: "@")
+        // A word that adjoins @ belongs to a variable or an account. A version comment's number may adjoin a name.
+        return text.utf8.split { !isWordByte($0) && $0 != at }.filter { !$0.contains(at) }.map {
+            String(decoding: $0.drop(while: isDigit), as: UTF8.self).lowercased()
+        }
     }
 }

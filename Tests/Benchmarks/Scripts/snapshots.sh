@@ -1,4 +1,4 @@
-# How fast a new slave is built from a copy of another node's database; sourced by benchmark.sh.
+# How fast a new slave is built from a copy of another node's database, and how it then serves; sourced by benchmark.sh.
 
 # A master whose database is some size, in tables of 100 MB.
 need_large() {
@@ -51,4 +51,31 @@ compare_snapshot() {
         rm -rf "$work/restored" "$work/restored.tmp"
     done
     stop_and_forget large
+}
+
+# A slave that has been built from a copy, and has served no read, takes over. All pages fit into each buffer pool.
+compare_cold() {
+    local rows=$((20 * rows)) name warm window
+    printf '{"replication": {"snapshotAfterTransactions": 0}, "database": {"options": {"innodb_buffer_pool_size": "3G",
+        "innodb_buffer_pool_load_at_startup": "0"}}}\n' >"$work/cold.json"
+    start_node warm --role master --config "$work/cold.json"
+    await warm "$(node_at warm)" >/dev/null
+    ask_node warm 'CREATE DATABASE sbtest' >/dev/null
+    ask_node warm "CREATE TABLE sbtest.sbtest1 (id INT PRIMARY KEY, c CHAR(120), pad VARBINARY(800))
+        SELECT seq AS id, MD5(seq) AS c, REPEAT('p', 800) AS pad FROM sbtest.seq_1_to_$rows" >/dev/null
+    start_node cold --role slave --master "127.0.0.1:$(port_of warm)" --config "$work/cold.json"
+    load await "$(node_at cold)" --sql "SELECT MAX(id) FROM sbtest.sbtest1" --answer "$rows" --seconds 600
+    sync "$work/cold/mariadb/sbtest/sbtest1.ibd"
+    dd if="$work/cold/mariadb/sbtest/sbtest1.ibd" iflag=nocache count=0 status=none
+    load run "$(node_at warm)" --connections 16 --rows "$rows" --seconds 5
+    warm=$(figure per_s)
+    "$ddbnode" switchover "127.0.0.1:$(port_of warm)" --yes >/dev/null
+    for window in 1 2 3 4 5 6; do
+        name=cold-$window
+        note row $name "point selects in $((rows / 1000)) MB, in period $window of 5 s after a switchover" 'the former master' 1/s higher -
+        load run "$(node_at cold)" --connections 16 --rows "$rows" --seconds 5 --warmup-seconds 0
+        note value $name ddbnode 1 "$(figure per_s)"
+        note value $name against 1 "$warm"
+    done
+    stop_and_forget cold warm
 }

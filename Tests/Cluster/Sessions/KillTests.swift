@@ -93,12 +93,26 @@ extension ClusterTier {
                 let killer = try Driver(master)
                 nonisolated(unsafe) let victim = try Driver(master, database: "d")
                 let id = try victim.run("SELECT CONNECTION_ID()")[0]
-                try master.connect().ok("CREATE FUNCTION d.adds() RETURNS INT BEGIN INSERT INTO d.t VALUES (2); RETURN 0; END")
+                // The lock is queued behind the definition, so that the node cannot read that in between.
+                let definer = try master.connect()
+                for slave in cluster.slaves { try slave.hold() }
+                defer { for slave in cluster.slaves { slave.signal(SIGCONT) } }
+                let position = try master.root("SELECT @@gtid_binlog_pos")
+                try definer.ask("CREATE FUNCTION d.adds() RETURNS INT BEGIN INSERT INTO d.t VALUES (2); RETURN 0; END")
+                try waitUntil("it is in the binlog") { try master.root("SELECT @@gtid_binlog_pos") != position }
                 nonisolated(unsafe) let node = master
                 let lock = Background { _ = try? node.root("SET sql_log_bin=0; LOCK TABLES mysql.proc WRITE; SELECT SLEEP(60), 'locks'") }
+                try waitUntil("the lock is queued") { try runner(of: "LOCK TABLES mysql.proc", on: [master]) != nil }
+                for slave in cluster.slaves { slave.signal(SIGCONT) }
+                #expect(try definer.reply().error == nil)
                 let holder = try waitFor("the routines are locked") { try runner(of: "locks", on: [master]) }
+                let selects = {
+                    Int(try master.root("SELECT VARIABLE_VALUE FROM information_schema.GLOBAL_STATUS WHERE VARIABLE_NAME = 'COM_SELECT'")) ?? 0
+                }
+                let before = try selects()
                 let insert = Background { try victim.refused(1317, "DO adds()") }
-                try waitUntil("the lookup waits") { try runner(of: "RECURSIVE stateful", on: [master]) != nil }
+                try waitUntil("the node tries to read the function") { try selects() > before + 30 }
+                #expect(try runner(of: "DO adds", on: [master]) == nil)
                 try killer.run("KILL QUERY \(id)")
                 try master.root("KILL \(holder.id)")
                 try lock.value()

@@ -122,6 +122,10 @@ extension ClusterTier {
             try master.connect().ok("DROP TABLE d.log")
             try master.connect().ok("DROP TRIGGER d.told")
             try first.purgeBinlog()
+            // The master could otherwise send these statements from its memory.
+            try master.stop()
+            try master.launch()
+            try master.waitUntilServing()
             try slave.launch()
             try waitUntil("it is filled again", within: 60) { slave.logText.count(of: "the snapshot is in use") == 2 }
             try requireFilled(cluster, slave)

@@ -153,7 +153,8 @@ package import SchemaCatalog
             }
         }
         guard scope.kind == .tables else {
-            return query([SchemaObject.routinesSQL(scope)], fail) { results, _ in store { SchemaObject.routines(results[0]) } }
+            let failUnlessLocked: (DatabaseError) -> Void = { fail("\($0.number)" == Self.lockedErrorNumber ? nil : $0) }
+            return query([SchemaObject.routinesSQL(scope)], failUnlessLocked) { results, _ in store { SchemaObject.routines(results[0]) } }
         }
         let listing: TableQuery = SchemaObject.tablesQuery(scope)
         query(listing.statements, fail) { [self] results, hasMissedTable in

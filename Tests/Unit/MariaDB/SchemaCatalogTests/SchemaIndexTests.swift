@@ -28,8 +28,18 @@ struct SchemaIndexTests {
         #expect(traits("a", "orders", in: "b") == .leavesState)
         #expect(traits("orders", in: "b") == [])
         #expect(traits("other") == [])
+        #expect(traits("execute", "immediate") == .leavesState)
         #expect(index.reach(of: Mentions(inAnyDatabase: ["orders"]), along: .routines).traits == .leavesState)
         #expect(index.reach(of: Mentions(nil, in: nil), along: .routines).traits == .leavesState)
+    }
+
+    @Test mutating func `a variable names no routine, but a name may have its sign`() {
+        read([
+            Self.routine("a", "total", "", .defines), Self.routine("a", "sets", "SET @total = 1"),
+            Self.routine("b", "x@y", "", .defines), Self.routine("b", "calls", "CALL `x@y`()"),
+        ])
+        #expect(traits("sets") == [])
+        for name in ["x@y", "calls"] { #expect(traits(name, in: "b") == .defines, "\(name)") }
     }
 
     @Test mutating func `accents and other character sets hide no routine`() {
