@@ -91,6 +91,10 @@ package struct SchemaObject: Sendable {
             if name.database == "sys" {
                 routine.traits = ["execute_prepared_stmt", "create_synonym_db"].contains(name.name) ? [.leavesState, .defines] : .leavesState
             }
+            // These deallocate what they prepare. Every server has them, so every unknown text would reach the trait.
+            if name.database == "mysql", ["AddGeometryColumn", "DropGeometryColumn"].contains(name.name) {
+                routine.traits.remove(.leavesMoreThanVariables)
+            }
             return routine
         }
     }
