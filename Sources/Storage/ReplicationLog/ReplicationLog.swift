@@ -90,7 +90,7 @@ import SystemIO
         retentionForPeers?.release()
         // Start a new `BinlogPurge`, because a rollback may have replaced the files whose positions the old one cached.
         retentionForPeers = retainLog(peers)
-        binlogPurge = BinlogPurge(self)
+        binlogPurge = BinlogPurge(self, after: binlogPurge)
     }
 
     /// Retains the journal files that end at or before `position`, before the journal removes them.

@@ -31,6 +31,21 @@ extension ClusterTier {
             }
         }
 
+        @Test func `a file keeps its age when its node changes role`() throws {
+            try run(#"{"binlogKeepMs": 8000}"#) { cluster, client in
+                try write(10, client)
+                var nodes = [cluster.master, cluster.slave(1)]
+                try waitUntil("the first file is gone", within: 60) {
+                    // No role lasts as long as a file is kept.
+                    pause(milliseconds: 5500)
+                    let isGone = try !cluster.master.root("SHOW BINARY LOGS").contains("binlog.000001")
+                    nodes.reverse()
+                    try cluster.switchOver(to: nodes[0])
+                    return isGone
+                }
+            }
+        }
+
         @Test func `what a node that is away lacks is kept, up to the size`() throws {
             try run(#"{"binlogKeepMs": 0, "binlogBytesMax": 1048576}"#) { cluster, client in
                 cluster.slave(1).kill()

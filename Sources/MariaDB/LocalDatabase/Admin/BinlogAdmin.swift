@@ -4,7 +4,7 @@ import MariaDBConnector
 
 /// Operations on the server's binlog.
 @LoopActor package struct BinlogAdmin {
-    package struct File {
+    package struct File: Hashable {
         package let name: String
         package let bytes: Int
     }

@@ -26,13 +26,17 @@ import Replication
     /// The position that precedes each file.
     private var startPositionByFile: [String: Position] = [:]
     /// The loop time at which each file was first seen complete. Ages therefore ignore the wall clock, and restart with the node.
-    private var completedAtMsByFile: [String: Int] = [:]
+    private var completedAtMsByFile: [File: Int] = [:]
     private var lastPurgeMs = EventLoop.nowMs()
     private var isRunning = false
     private var fileCount = 0
     private var totalBytes = 0
 
-    init(_ owner: ReplicationLog) { self.replicationLog = owner }
+    /// - Parameter former: the purge of the node's previous role. A file keeps its age if it still has the same size.
+    init(_ owner: ReplicationLog, after former: BinlogPurge? = nil) {
+        replicationLog = owner
+        completedAtMsByFile = former?.completedAtMsByFile ?? [:]
+    }
 
     private var settings: ReplicationSettings { replicationLog.settings }
     private var binlog: BinlogAdmin { replicationLog.database.binlog }
@@ -69,8 +73,7 @@ import Replication
         purgeRetainedFiles()
         let names = Set(files.map(\.name))
         startPositionByFile = startPositionByFile.filter { names.contains($0.key) }
-        completedAtMsByFile = completedAtMsByFile.filter { names.contains($0.key) }
-        for file in files.dropLast() where completedAtMsByFile[file.name] == nil { completedAtMsByFile[file.name] = EventLoop.nowMs() }
+        completedAtMsByFile = Dictionary(files.dropLast().map { ($0, completedAtMsByFile[$0] ?? EventLoop.nowMs()) }, uniquingKeysWith: max)
         guard let oldest = files.first else { return finish() }
         findStart(of: oldest) { [self] start in
             binlogStartsAfter = start
@@ -92,7 +95,7 @@ import Replication
     private func mayRemove(_ file: File, endingAt end: Position) -> Bool {
         // Whatever the size limit says, a transaction stays until a quorum has it.
         guard replicationLog.binlogPurge === self, end <= replicationLog.database.appliedPosition.value else { return false }
-        return isBinlogPartial || isExpired(end, completedAtMs: completedAtMsByFile[file.name] ?? EventLoop.nowMs(), logBytes: totalBytes)
+        return isBinlogPartial || isExpired(end, completedAtMs: completedAtMsByFile[file] ?? EventLoop.nowMs(), logBytes: totalBytes)
     }
 
     private func purgeRetainedFiles() {
