@@ -35,7 +35,7 @@ package import TableChecksums
     private unowned let verifier: Verifier
     private var connection: MariaDBConnection?
     private var lastTable: (name: TableName, shape: TableSchema)?
-    private var unlistedTables: ArraySlice<[String?]> = []
+    private var unlistedTables: ArraySlice<[String?]>?
     private var hasSnapshot = false
     private var isClosed = false
     let isBackground: Bool
@@ -56,8 +56,9 @@ package import TableChecksums
         case .listTables(let database, let table, let after):
             // The pages are requested in order.
             if after == nil { unlistedTables = try await query([SchemaQueries.selectTableNames(database: database, table: table)])[0].rows[...] }
-            defer { unlistedTables = unlistedTables.dropFirst(SchemaQueries.namesPerPage) }
-            return VerifyReply(rows: Array(unlistedTables.prefix(SchemaQueries.namesPerPage)))
+            guard let rest = unlistedTables else { throw .failed("the list of its tables was interrupted; run the command again") }
+            unlistedTables = rest.dropFirst(SchemaQueries.namesPerPage)
+            return VerifyReply(rows: Array(rest.prefix(SchemaQueries.namesPerPage)))
         case .readSchema(let name, let sequence): return try await readSchema(name, atLeast: sequence)
         case .pauseApplying:
             guard let hold = verifier.delegate.applyPause else { throw .failed("it is not a slave") }

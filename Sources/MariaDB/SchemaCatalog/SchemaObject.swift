@@ -1,7 +1,7 @@
 import ClusterModel
 import StatementGate
 
-/// What a node knows of a routine, or of a table with its triggers and defaults. A table without any trait has no such entry.
+/// An entry of the index describes a routine, or a table with its triggers and defaults. A table without any trait has none.
 package struct SchemaObject: Sendable {
     package let name: ObjectName
     let isRoutine: Bool

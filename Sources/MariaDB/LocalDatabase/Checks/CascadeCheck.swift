@@ -9,6 +9,9 @@ import SchemaCatalog
         "a DELETE that cascades from a system-versioned table into its virtual or long unique index crashes every slave; give the "
         + "foreign keys in between the same rule ON UPDATE as ON DELETE"
 
+    /// ER_SPECIFIC_ACCESS_DENIED_ERROR
+    private static let accessDeniedErrorNumber: UInt32 = 1227
+
     private let schema: SchemaReader
     package let connection: ControlConnection
     private var checkedChangeCount: Int?
@@ -27,8 +30,8 @@ import SchemaCatalog
         schema.afterReading { [self] in
             Self.find(below: schema.shared.objects(with: .versioned).map(\.name), on: connection) { [self] result in
                 isRunning = false
-                // An external database may hide InnoDB's dictionary from the node's account.
-                if case .failure(let error) = result, error.lostConnection { return }
+                // A failed check runs again, unless an external database hides InnoDB's dictionary from the node's account.
+                if case .failure(let error) = result, error.number != Self.accessDeniedErrorNumber { return }
                 checkedChangeCount = changeCount
                 problem = (try? result.get())?.first.map { "The table \($0.table.quoted) is unsafe: \(Self.explanation)." }
             }
