@@ -127,7 +127,11 @@ extension LongTier {
                 try node.stop()
                 try node.launch()
                 try waitUntil("what it wrote is gone") { node.mariadb("SELECT COUNT(*) FROM ddbnode.outcomes WHERE id = 'far'").output == "0" }
-                #expect(try node.login("boss").ok(".outcome order").word("outcome") == "committed")
+                let boss = try waitFor("it lets accounts in") { () -> Client? in
+                    guard let client = try? node.connect() else { return nil }
+                    return try client.run(".auth boss p").error == nil ? client : nil
+                }
+                #expect(try boss.ok(".outcome order").word("outcome") == "committed")
             }
         }
 
