@@ -86,13 +86,6 @@ package enum Digests {
         return UInt32(truncatingIfNeeded: value)
     }
 
-    /// Returns nil unless the bytes are a zlib stream of exactly that length.
-    package static func inflated(_ bytes: [UInt8], count: Int) -> [UInt8]? {
-        var output: [UInt8] = [UInt8](repeating: 0, count: count)
-        var length: UInt = UInt(count)
-        return uncompress(&output, &length, bytes, UInt(bytes.count)) == Z_OK && length == count ? output : nil
-    }
-
     /// Verifies a `mysql_native_password` response as MariaDB does: it must equal SHA1(p) xor SHA1(salt + SHA1(SHA1(p))).
     package static func verifiesNativePassword(_ password: [UInt8], salt: [UInt8], response: [UInt8]) -> Bool {
         guard response.count == 20 else { return password.isEmpty && response.isEmpty }

@@ -130,13 +130,7 @@ struct BinlogTranslator {
             type == .query
             ? 13 + (Int(body[11]) | Int(body[12]) << 8) + Int(body[8]) + 1
             : (body[8] == 0xFC ? 11 : 9) + (columnCount + 7) / 8 * (type == .updateRowsV1 ? 2 : 1)
-        // The first byte has the number of bytes of the plain length, which is big-endian.
-        guard let first = body.dropFirst(start).first, (0x81...0x84).contains(first),
-            case let lengthBytes = Int(first & 7),
-            case let count = body.dropFirst(start + 1).prefix(lengthBytes).reduce(0, { $0 << 8 | Int($1) }),
-            count < 1 << 30,
-            let plain = Digests.inflated(Array(body.dropFirst(start + 1 + lengthBytes)), count: count)
-        else { throw damaged }
+        guard let plain = Compression.inflatedEventPart(Array(body.dropFirst(start))) else { throw damaged }
         var result: [UInt8] = event.prefix(EventHeader.byteCount + start) + plain
         result[4] = type.rawValue
         result.replaceSubrange(

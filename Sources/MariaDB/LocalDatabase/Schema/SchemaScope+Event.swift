@@ -7,18 +7,14 @@ extension SchemaScope {
     /// Returns the parts of the schema that an event of the log may have changed. The event may be incomplete.
     package static func changed(by event: UnsafeRawBufferPointer) -> [SchemaScope] {
         guard let header = EventHeader(event), header.type == .query || header.type == .queryCompressed else { return [] }
-        guard let query = QueryEvent(event), let sql = header.type == .query ? query.sql : inflated(query.sql) else { return everything }
+        guard let query = QueryEvent(event), let sql = header.type == .query ? query.sql : Compression.inflatedEventPart(query.sql) else {
+            return everything
+        }
         guard !["COMMIT", "SAVEPOINT ", "ROLLBACK", "XA "].contains(where: { sql.starts(with: $0.utf8) }) else { return [] }
         let mode: LexicalMode = LexicalMode(sqlModeBits: query.sqlMode, clientCollationID: query.clientCollationID)
         // These are the binary, general and Unicode collations of utf8mb3 and utf8mb4.
         let isUTF8: Bool =
             query.clientCollationID.map { [33, 45, 46, 83].contains($0) || (192...247).contains($0) || (2048..<2560).contains($0) } == true
         return changed(by: LoggedStatement(sql, database: query.database, mode: mode), isUTF8: isUTF8)
-    }
-
-    /// The first byte has the number of bytes of the plain length, which is big-endian.
-    private static func inflated(_ text: [UInt8]) -> [UInt8]? {
-        guard let first = text.first, (0x81...0x84).contains(first), case let end = 1 + Int(first & 7), end < text.count else { return nil }
-        return Compression.inflated(Array(text[end...]), count: text[1..<end].reduce(0) { $0 << 8 | Int($1) })
     }
 }
