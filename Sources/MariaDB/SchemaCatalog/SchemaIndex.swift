@@ -38,6 +38,7 @@ package struct SchemaIndex: Sendable {
     private var byKeys: [String: [String: Set<SchemaScope>]] = [:]
     private var byDatabase: [String: Set<SchemaScope>] = [:]
     private var byTrait: [SchemaTraits: Set<SchemaScope>] = [:]
+    private var mayHaveUnreadSequence: Bool = false
     private var reaches: [Start: Reach] = [:]
 
     package init() { for scope in SchemaScope.everything { invalidate(scope) } }
@@ -45,7 +46,7 @@ package struct SchemaIndex: Sendable {
     // MARK: Questions
 
     /// The traits that any object has.
-    package var traits: SchemaTraits { SchemaTraits(byTrait.keys).union(wideStaleness) }
+    package var traits: SchemaTraits { SchemaTraits(byTrait.keys).union(wideStaleness).union(mayHaveUnreadSequence ? .sequence : []) }
 
     private var wideStaleness: SchemaTraits { SchemaTraits(wideScopes.lazy.map(Self.staleness)) }
 
@@ -103,6 +104,7 @@ package struct SchemaIndex: Sendable {
     // MARK: Changes
 
     package mutating func invalidate(_ scope: SchemaScope) {
+        guard scope.kind != .sequence else { return mayHaveUnreadSequence = true }
         changeCount += 1
         guard let database = scope.database, let name = scope.name else {
             staleScopes[scope] = changeCount
@@ -138,6 +140,7 @@ package struct SchemaIndex: Sendable {
         for object in found {
             set(SchemaScope(object.isRoutine ? .routines : .tables, database: object.name.database, name: object.name.name), to: object)
         }
+        if mayHaveUnreadSequence { mayHaveUnreadSequence = traits.contains(.staleTable) }
     }
 
     private static func staleness(_ scope: SchemaScope) -> SchemaTraits { scope.kind == .routines ? .staleRoutine : .staleTable }

@@ -9,6 +9,8 @@ package struct SchemaScope: Hashable, Sendable {
         case routines
         /// The table that has the trigger of this name.
         case trigger
+        /// This names nothing to read. It says that one of the stale tables may be a sequence.
+        case sequence
     }
 
     package static let everything: [SchemaScope] = [SchemaScope(.tables), SchemaScope(.routines)]
@@ -37,7 +39,8 @@ package struct SchemaScope: Hashable, Sendable {
     /// - Parameter isUTF8: whether the statement's text is. Otherwise only ASCII names are known.
     package static func changed(by statement: LoggedStatement, isUTF8: Bool) -> [SchemaScope] {
         guard let (type, objects) = statement.definedObjects else { return [] }
-        guard !objects.isEmpty else { return everything }
+        let sequence: [SchemaScope] = type == .table && statement.mayCreateSequence ? [SchemaScope(.sequence)] : []
+        guard !objects.isEmpty else { return everything + sequence }
         let known: (String?) -> String? = { isUTF8 || $0?.utf8.allSatisfy { $0 < 0x80 } == true ? $0 : nil }
         return objects.flatMap { object -> [SchemaScope] in
             let (database, name): (String?, String?) = (known(object.database), known(object.table))
@@ -49,7 +52,7 @@ package struct SchemaScope: Hashable, Sendable {
                 case .table, .trigger: [.tables]
                 }
             return kinds.map { SchemaScope($0, database: database, name: database == nil ? nil : name) }
-        }
+        } + sequence
     }
 
     /// Returns SQL on the two columns that have the names of an object's database and of the object.

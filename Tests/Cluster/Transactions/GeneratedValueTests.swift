@@ -224,6 +224,15 @@ extension ClusterTier {
             }
         }
 
+        @Test func `a server's first sequence gets its mark, although a routine has only just created it`() throws {
+            let make = "CREATE PROCEDURE make() BEGIN CREATE SEQUENCE s CACHE 10; CREATE TABLE numbered (id INT PRIMARY KEY DEFAULT NEXTVAL(s)); END"
+            try Cluster.runWithGateway([make]) { cluster, session in
+                let drawn = try session("CALL make()").run("INSERT INTO numbered () VALUES () RETURNING id")
+                #expect(drawn == ["1"])
+                #expect(try cluster.master.root("SELECT next_value FROM ddbnode.sequences") == "11")
+            }
+        }
+
         @Test func `refills that are logged in the wrong order move no sequence back, and a restart of a sequence holds`() throws {
             try Cluster.runWithGateway(["CREATE SEQUENCE s NOCACHE", "CREATE SEQUENCE again", "CREATE SEQUENCE gone"]) { cluster, session in
                 let gate = try session("SELECT GET_LOCK('gate', 60)", "DO NEXTVAL(again), NEXTVAL(gone)")

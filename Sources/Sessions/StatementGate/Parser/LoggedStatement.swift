@@ -152,6 +152,11 @@ package struct LoggedStatement: Sendable {
         }
     }
 
+    /// Whether DDL may make a sequence out of something else. `SEQUENCE=1` is also an option of a table.
+    package var mayCreateSequence: Bool {
+        verb != "drop" && tokens.topLevelIndices(start..<tokens.elements.count).contains { tokens.word($0) == "sequence" }
+    }
+
     /// Reads a list of tables, which IF EXISTS or IF NOT EXISTS may precede.
     private func tables(from first: Int) -> [Object] {
         var index: Int = first

@@ -73,6 +73,21 @@ struct SchemaIndexTests {
         #expect(traits("p") == .staleRoutine)
     }
 
+    @Test mutating func `a sequence counts from its DDL on, until a reading shows that there is none`() throws {
+        index.store([], of: SchemaScope(.tables), after: try #require(index.staleScopes[SchemaScope(.tables)]))
+        for (sql, mayBeSequence) in [
+            ("CREATE SEQUENCE s", true), ("ALTER TABLE s SEQUENCE=1", true), ("CREATE TABLE s (sequence INT)", false), ("DROP SEQUENCE s", false),
+        ] {
+            for scope in SchemaScope.changed(by: LoggedStatement(Array(sql.utf8), database: "d", mode: .standard), isUTF8: true) {
+                index.invalidate(scope)
+            }
+            #expect(index.traits.contains(.sequence) == mayBeSequence, "\(sql)")
+            let scope = SchemaScope(.tables, database: "d", name: "s")
+            index.store([], of: scope, after: try #require(index.staleScopes[scope]))
+            #expect(!index.traits.contains(.sequence), "\(sql)")
+        }
+    }
+
     @Test(arguments: [
         ("CREATE TABLE t (i INT)", "tables d.t"), ("RENAME TABLE a TO e.b, c TO a", "tables d.a, tables e.b, tables d.c, tables d.a"),
         ("ALTER TABLE e.t RENAME TO u", "tables e.t, tables d.u"), ("CREATE UNIQUE INDEX i ON e.t (i)", "tables e.t"),
