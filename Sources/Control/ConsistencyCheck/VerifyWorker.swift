@@ -256,7 +256,7 @@ package import TableChecksums
     }
 
     private func readTableSchema(_ name: TableName) async throws(VerifyError) -> TableSchema? {
-        let described: TableQuery = TableQuery(ObjectName(database: name.database, name: name.table ?? ""), [.columns, .indexes])
+        let described: TableQuery = TableQuery(ObjectName(database: name.database, name: name.table ?? ""), [.columns, .indexes, .indexTypes])
         let found = try await query([SchemaQueries.showCreate(name, .table)] + described.statements + (hasSnapshot ? [Self.releaseTableLockSQL] : []))
         guard let table = described.tables(in: found[1...described.statements.count].map(\.rows)).first,
             let kind = TableSchema.Kind(rawValue: table.type)

@@ -65,7 +65,7 @@ package struct TableDescription: Sendable {
 package struct TableQuery: Sendable {
     package enum Part: Sendable {
         /// The server must open each table for these.
-        case sizes
+        case sizes, indexTypes
         case columns, indexes
     }
 
@@ -83,7 +83,8 @@ package struct TableQuery: Sendable {
             \(parts.contains(.sizes) ? "TABLE_ROWS, DATA_LENGTH + INDEX_LENGTH" : "0, 0") FROM information_schema.TABLES t WHERE \(condition)
             """
         let indexes: String = """
-            SELECT TABLE_SCHEMA, TABLE_NAME, INDEX_NAME, INDEX_TYPE, COLUMN_NAME, NON_UNIQUE = 0 AND NULLABLE <> 'YES', SUB_PART IS NOT NULL \
+            SELECT TABLE_SCHEMA, TABLE_NAME, INDEX_NAME, \(parts.contains(.indexTypes) ? "INDEX_TYPE" : "''"), COLUMN_NAME, \
+            NON_UNIQUE = 0 AND NULLABLE <> 'YES', SUB_PART IS NOT NULL \
             FROM information_schema.STATISTICS WHERE \(condition) ORDER BY INDEX_NAME <> 'PRIMARY', INDEX_NAME, SEQ_IN_INDEX
             """
         statements =

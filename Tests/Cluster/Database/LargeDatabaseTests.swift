@@ -62,6 +62,30 @@ extension ClusterTier {
             }
         }
 
+        @Test func `an inspection opens no table that has statistics, and still knows every size`() throws {
+            try Cluster.runWithSchema(Self.schema, Self.smallCaches) { cluster in
+                try fill(cluster, "CREATE TABLE many.t# (i INT PRIMARY KEY)")
+                let driver = try Driver(cluster.master, database: "d")
+                for sql in [
+                    "CREATE TABLE parted (i INT PRIMARY KEY) PARTITION BY HASH (i) PARTITIONS 3", "CREATE TABLE `a-b'c` (i INT PRIMARY KEY)",
+                    "CREATE TABLE transient (i INT PRIMARY KEY) STATS_PERSISTENT=0",
+                    "CREATE TABLE z_large ENGINE=MyISAM SELECT seq FROM seq_1_to_10000",
+                ] { try driver.run(sql) }
+                // Only the largest tables are listed.
+                for number in 1...50 { try driver.run("CREATE TABLE a\(number) (i INT) ENGINE=MyISAM") }
+                let before = try counter("Opened_tables", cluster.master)
+                let facts = try cluster.master.connect().ok(".inspect").rows.map { ($0[0] ?? "", $0[1] ?? "") }
+                #expect(try counter("Opened_tables", cluster.master) - before < Self.tableCount / 3)
+                let bytes = try cluster.master.root(
+                    """
+                    SELECT SUM(DATA_LENGTH + INDEX_LENGTH) FROM information_schema.TABLES WHERE ENGINE = 'InnoDB' AND TABLE_TYPE <> 'SEQUENCE' \
+                    AND TABLE_SCHEMA NOT IN ('mysql', 'sys', 'ddbnode')
+                    """)
+                #expect(facts.first { $0.0 == "data.table_bytes" }?.1 == bytes)
+                #expect(facts.contains { $0 == ("keyless.`d`.`z_large`", "MyISAM") })
+            }
+        }
+
         @Test func `a CALL reads no other routine, and keeps no connection`() throws {
             try Cluster.runWithSchema(Self.schema, ["pool": #"{"connectionsMax": 8}"#]) { cluster in
                 try fill(cluster, "CREATE PROCEDURE many.p#() BEGIN CREATE TEMPORARY TABLE r (i INT); CALL d.ping(); END")

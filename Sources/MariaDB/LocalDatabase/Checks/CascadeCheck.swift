@@ -48,7 +48,7 @@ import SchemaCatalog
             do throws(DatabaseError) { names = CascadeGraph(try result.get().rows).unopenedTables(below: versioned) } catch {
                 return done(.failure(error))
             }
-            let queries: [TableQuery] = names.sorted { $0.quoted < $1.quoted }.map { TableQuery($0, [.columns, .indexes]) }
+            let queries: [TableQuery] = names.sorted { $0.quoted < $1.quoted }.map { TableQuery($0, [.columns, .indexes, .indexTypes]) }
             connection.queryInOrder(queries.flatMap(\.statements)) { result in
                 done(
                     result.map { rows in

@@ -17,6 +17,8 @@ package struct DatabaseSurvey: Sendable {
         package let reason: String
     }
 
+    private typealias Listing = (tables: [TableDescription], bytes: [ObjectName: Int])
+
     /// The variables that change the results of statements, and those that size the server.
     private static let variableNames: [String] = [
         "version", "sql_mode", "character_set_server", "collation_server", "time_zone", "system_time_zone", "lower_case_table_names",
@@ -24,12 +26,14 @@ package struct DatabaseSurvey: Sendable {
         "innodb_ft_min_token_size", "group_concat_max_len", "event_scheduler", "innodb_buffer_pool_size", "innodb_log_file_size",
     ]
     private static let tableQuery: TableQuery = TableQuery(
-        where: "TABLE_SCHEMA NOT IN \(SchemaScope.reservedDatabasesSQL)", [.sizes, .columns, .indexes],
+        where: "TABLE_SCHEMA NOT IN \(SchemaScope.reservedDatabasesSQL)", [.columns, .indexes],
         columnCondition: "DATA_TYPE = 'timestamp' OR IS_GENERATED <> 'NEVER'")
     private static let queries: [String] = [
         "SHOW GLOBAL VARIABLES WHERE Variable_name IN (\(variableNames.map { "'\($0)'" }.joined(separator: ",")))",
         "SELECT PLUGIN_NAME, PLUGIN_LIBRARY FROM information_schema.PLUGINS WHERE PLUGIN_STATUS = 'ACTIVE' AND PLUGIN_LIBRARY IS NOT NULL",
     ]
+    private static let statisticsSQL: String =
+        "SELECT database_name, table_name, (clustered_index_size + sum_of_other_index_sizes) * @@innodb_page_size FROM mysql.innodb_table_stats"
     private static let queue: DispatchQueue = DispatchQueue(label: "ddbnode.survey")
     private static let timeoutMs: Int = 60_000
 
@@ -45,10 +49,11 @@ package struct DatabaseSurvey: Sendable {
     /// Whether the PAM plugin is the one that starts a setuid program for each login.
     package let usesPAMHelper: Bool
 
-    private init(_ results: [[[String?]]], _ defaults: [SequenceRepair.UnloggedDefault], cascades: [(table: ObjectName, column: String)]) {
+    private init(
+        _ results: [[[String?]]], _ listing: Listing, _ defaults: [SequenceRepair.UnloggedDefault], cascades: [(table: ObjectName, column: String)]
+    ) {
         func table(_ table: TableDescription) -> Table { Table(name: table.name.quoted, engine: table.engine) }
-        let tables: [TableDescription] = Self.tableQuery.tables(in: Array(results.dropFirst(Self.queries.count)))
-            .filter { $0.hasRows && !["", "SPIDER", "FEDERATED", "BLACKHOLE"].contains($0.engine) }.sorted { $0.bytes > $1.bytes }
+        let tables: [TableDescription] = listing.tables.map { ($0, listing.bytes[$0.name] ?? 0) }.sorted { $0.1 > $1.1 }.map(\.0)
         variables = results[0].map { ($0[0] ?? "", $0[1] ?? "") }
         plugins = results[1].compactMap { $0[0] }
         usesPAMHelper = results[1].contains { $0[1] == "auth_pam.so" }
@@ -63,7 +68,37 @@ package struct DatabaseSurvey: Sendable {
             ColumnHazards(table.tableColumns).reasons.first.map { (table.name, $0.column, $0.reason.explanation) }
         }
         divergingTables = problems.map { ($0.table.quoted, "\(Quoting.identifier($0.column)): \($0.reason)") }.sorted { $0.name < $1.name }
-        innoDBBytes = tables.filter { $0.engine == "InnoDB" }.reduce(0) { $0 + $1.bytes }
+        innoDBBytes = tables.filter { $0.engine == "InnoDB" }.reduce(0) { $0 + (listing.bytes[$1.name] ?? 0) }
+    }
+
+    @LoopActor private static func listTables(
+        on connection: ControlConnection, _ loop: EventLoop, done: @escaping @LoopActor (Result<Listing, DatabaseError>) -> Void
+    ) {
+        connection.queryInOrder(tableQuery.statements) { result in
+            loop.run(on: queue, { result.map(tableQuery.tables) }) { found in
+                guard case .success(let all) = found else { return done(found.map { ($0, [:]) }) }
+                let tables: [TableDescription] = all.filter { $0.hasRows && !["", "SPIDER", "FEDERATED", "BLACKHOLE"].contains($0.engine) }
+                readSizes(of: tables, on: connection) { done($0.map { (tables, $0) }) }
+            }
+        }
+    }
+
+    /// Opening a table is slow and evicts another from the server's cache, so InnoDB's stored statistics serve where they exist.
+    @LoopActor private static func readSizes(
+        of tables: [TableDescription], on connection: ControlConnection, done: @escaping (Result<[ObjectName: Int], DatabaseError>) -> Void
+    ) {
+        connection.query(statisticsSQL) { statistics in
+            let rows: [[String?]] = (try? statistics.get().rows) ?? []
+            let stored: [ObjectName: Int] = Dictionary(rows.map { (ObjectName($0), Int($0[2] ?? "") ?? 0) }) { $1 }
+            let others: [ObjectName] = tables.filter { $0.engine != "InnoDB" || stored[$0.name] == nil }.map(\.name)
+            guard !others.isEmpty else { return done(.success(stored)) }
+            let list: (KeyPath<ObjectName, String>) -> String = { part in
+                Set(others.map { Quoting.stringLiteral($0[keyPath: part]) }).joined(separator: ", ")
+            }
+            connection.readTables(TableQuery(where: "TABLE_SCHEMA IN (\(list(\.database))) AND TABLE_NAME IN (\(list(\.name)))", [.sizes])) {
+                done($0.map { opened in stored.merging(opened.map { ($0.name, $0.bytes) }) { $1 } })
+            }
+        }
     }
 
     /// Uses a connection of its own, because listing many tables takes long.
@@ -86,8 +121,14 @@ package struct DatabaseSurvey: Sendable {
             SequenceRepair.findUnloggedDefaults(schema, on: connection) { defaults in
                 // An external database may hide InnoDB's dictionary from the node's account.
                 CascadeCheck.find(below: schema.objects(with: .versioned).map(\.name), on: connection) { cascades in
-                    connection.queryInOrder(queries + tableQuery.statements) { result in
-                        finish(result.map { rows in { @Sendable in DatabaseSurvey(rows, defaults, cascades: (try? cascades.get()) ?? []) } })
+                    listTables(on: connection, database.loop) { listed in
+                        let listing: Listing
+                        do throws(DatabaseError) { listing = try listed.get() } catch { return finish(.failure(error)) }
+                        connection.queryInOrder(queries) { result in
+                            finish(
+                                result.map { rows in { @Sendable in DatabaseSurvey(rows, listing, defaults, cascades: (try? cascades.get()) ?? []) } }
+                            )
+                        }
                     }
                 }
             }
