@@ -47,7 +47,7 @@ extension ClusterTier {
                 _ = try succeed("resume \(node)")
                 try waitForStatus(0)
                 _ = try succeed("rebuild \(node) --yes")
-                #expect(slave.logText.contains("the snapshot is in use"))
+                #expect(slave.logs("the snapshot is in use"))
                 #expect(ddbnode("promote \(node) --yes").output.contains("switchover --to \(id)"))
                 #expect(
                     [ddbnode("remove \(node) --yes").code, ddbnode("remove \(node) 99 --yes").code, ddbnode("status nonsense").code] == [2, 1, 2])

@@ -35,9 +35,9 @@ extension LongTier {
                 let slave = try cluster.add("slave")
                 try adopt(slave, in: cluster, [])
                 try slave.launch()
-                #expect(try slave.waitForEnd() == 1 && slave.logText.contains("holds tables that did not come from this cluster"))
+                #expect(try slave.waitForEnd() == 1 && slave.logs("holds tables that did not come from this cluster"))
                 try slave.launch(["--data", "\(slave.data)/mariadb"])
-                #expect(try slave.waitForEnd() == 2 && slave.logText.contains("is a MariaDB data directory"))
+                #expect(try slave.waitForEnd() == 2 && slave.logs("is a MariaDB data directory"))
             }
         }
 
@@ -84,7 +84,7 @@ extension LongTier {
                 try slave.launch()
                 try slave.waitUntilServing(within: 120)
                 let masterLog = cluster.master.logText
-                #expect(slave.logText.contains("the snapshot is in use") && !masterLog.contains("kind=logical"))
+                #expect(slave.logs("the snapshot is in use") && !masterLog.contains("kind=logical"))
                 #expect(try slave.root("SELECT (SELECT COUNT(*) FROM d.t), COUNT(*) FROM mysql.user WHERE user = 'app'") == "1\t1")
             }
         }
@@ -92,7 +92,7 @@ extension LongTier {
         @Test func `a node starts with an option that only check-config refuses`() throws {
             try Cluster.run(slaves: 0, ["database": #"{"options": {"init_connect": "SET NAMES utf8mb4"}}"#]) { cluster in
                 try cluster.master.connect().ok("SELECT 1")
-                #expect(cluster.master.logText.contains("database.options.init_connect: sessions share database connections"))
+                #expect(cluster.master.logs("database.options.init_connect: sessions share database connections"))
             }
         }
 

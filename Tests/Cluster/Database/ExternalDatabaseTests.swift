@@ -13,7 +13,7 @@ extension ClusterTier {
             try node.launch()
             #expect(try node.waitForEnd() == 1)
             for name in ["binlog_format", "gtid_strict_mode", "log_slave_updates", "sync_binlog"] {
-                #expect(node.logText.contains("\(name) is "), "\(name): \(node.logText)")
+                #expect(node.logs("\(name) is "), "\(name): \(node.logText)")
             }
             #expect(!node.logText.contains("gtid_domain_id is"))
         }
@@ -45,7 +45,7 @@ extension ClusterTier {
                 try node.launch()
                 try node.waitUntilServing()
             }
-            #expect(cluster.master.logText.contains("nothing but the gate stands before the server"))
+            #expect(cluster.master.logs("nothing but the gate stands before the server"))
             #expect(try cluster.master.status("authentication").contains("the node's own account"))
             let client = try cluster.master.connect()
             try client.ok("CREATE DATABASE d")

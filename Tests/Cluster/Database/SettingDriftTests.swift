@@ -55,9 +55,9 @@ extension LongTier {
                         let before = try node.root("SELECT @@GLOBAL.\(name)")
                         try node.root(statement)
                         try waitUntil("\(name) of \(node.name) is set right", within: 20) { node.mariadb("SELECT @@GLOBAL.\(name)").output == before }
-                        #expect(node.logText.contains("\(name) was "), "\(name)")
+                        #expect(node.logs("\(name) was "), "\(name)")
                     }
-                    #expect(node.logText.contains("changed behind the node's back"))
+                    #expect(node.logs("changed behind the node's back"))
                     try waitUntil("all is well again") { try !node.status("health").contains("made directly in its database") }
                 }
                 try cluster.master.connect().ok("INSERT INTO d.t VALUES (1)")

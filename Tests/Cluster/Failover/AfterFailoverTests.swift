@@ -149,7 +149,7 @@ extension LongTier {
                 new.kill()
                 try new.launch()
                 try new.waitUntilServing()
-                #expect(new.logText.contains("past its node") && values(new) == ["1"])
+                #expect(new.logs("past its node") && values(new) == ["1"])
                 old.kill()
                 try new.connect().ok(".promote force")
                 try new.connect().ok("INSERT INTO d.t VALUES (2)")

@@ -93,7 +93,7 @@ extension ClusterTier {
                 try old.waitUntilServing()
                 try requireWhole(cluster)
                 for node in cluster.nodes { #expect(try node.connect().rows("SELECT v FROM d.t") == ["10"], "\(node.name)") }
-                #expect(old.logText.contains("transactions=2"), "\(old.logText)")
+                #expect(old.logs("transactions=2"), "\(old.logText)")
                 let saved = Processes.shell("mariadb-binlog \(old.data)/cut-off/*.binlog | grep -c 'GTID 0-1-[34] '")
                 #expect(saved.output == "2\n", "\(saved.output)")
             }
@@ -113,7 +113,7 @@ extension ClusterTier {
                 try old.waitUntilServing(within: 90)
                 try requireWhole(cluster)
                 try old.connect().refused("1146", "SELECT * FROM d.lost")
-                #expect(old.logText.contains("built again from a snapshot"))
+                #expect(old.logs("built again from a snapshot"))
                 let kept = Processes.shell("mariadb-binlog \(old.data)/cut-off/replaced-*/binlog.* | grep -c 'CREATE TABLE d.lost'")
                 #expect(kept.output == "1\n", "\(kept.output)")
             }

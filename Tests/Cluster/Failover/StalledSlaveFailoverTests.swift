@@ -35,7 +35,7 @@ extension LongTier {
                 try well.launch()
                 try waitUntil("the other is master", within: 40) { cluster.leader === well }
                 #expect(try well.connect().rows("SELECT v FROM d.t") == ["5"])
-                #expect(stuck.logText.contains("handing over to a node whose database works"))
+                #expect(stuck.logs("handing over to a node whose database works"))
                 try well.connect().ok("INSERT INTO d.t VALUES (6)")
                 try cluster.master.launch()
                 try cluster.master.waitUntilServing()
@@ -69,7 +69,7 @@ extension LongTier {
                 try other.launch()
                 try waitUntil("the other is master", within: 40) { cluster.leader === other }
                 #expect(try other.connect().rows("SELECT v FROM d.t") == ["5"])
-                #expect(manual.logText.contains("handing the log over") && !manual.logText.contains("serving as master"))
+                #expect(manual.logs("handing the log over") && !manual.logText.contains("serving as master"))
                 try other.connect().ok("INSERT INTO d.t VALUES (6)")
                 #expect(try manual.status("failover").hasPrefix("manual"))
             }
@@ -110,7 +110,7 @@ extension LongTier {
                 try well.launch()
                 try waitUntil("the other is master", within: 40) { cluster.leader === well }
                 #expect(try well.connect().rows("SELECT v FROM d.t") == ["5"])
-                #expect(broken.logText.contains("handing over to a node whose database works"))
+                #expect(broken.logs("handing over to a node whose database works"))
             }
         }
     }

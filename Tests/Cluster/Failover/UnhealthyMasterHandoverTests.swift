@@ -26,7 +26,7 @@ extension ClusterTier {
                 try waitUntil("it says so", within: 20) { try old.status("health").contains("has not answered") || !Self.leads(old) }
                 try waitUntil("another leads", within: 20) { try cluster.waitForLeader() !== old }
                 try client.ok("INSERT INTO d.t VALUES (2)")
-                #expect(old.logText.contains("handing over to a node whose database works"), "\(old.logText)")
+                #expect(old.logs("handing over to a node whose database works"), "\(old.logText)")
                 try waitUntil("the old master follows", within: 60) { try old.status("health").hasPrefix("All is well") }
                 try cluster.requireSameEverywhere()
                 #expect(try old.connect().rows("SELECT v FROM d.t ORDER BY v") == ["1", "2"])
@@ -73,7 +73,7 @@ extension ClusterTier {
                 try disk.fill()
                 try waitUntil("another leads", within: 40) { try cluster.waitForLeader() !== full }
                 try client.ok("INSERT INTO d.t VALUES (2)")
-                #expect(full.logText.contains("the disk of the database is full"), "\(full.logText)")
+                #expect(full.logs("the disk of the database is full"), "\(full.logText)")
                 disk.free()
                 try waitUntil("all is well again", within: 120) { try full.status("health").hasPrefix("All is well") }
                 try cluster.requireSameEverywhere()

@@ -49,7 +49,7 @@ extension LongTier {
             Processes.shell("mkdir -p \(master.data)/members.new/x")
             try master.launch()
             #expect(try master.waitForEnd() == 1)
-            #expect(master.logText.contains("ddbnode: this node can't be master: the list of members could not be stored"))
+            #expect(master.logs("ddbnode: this node can't be master: the list of members could not be stored"))
         }
 
         /// As an earlier release could leave it: the slaves came before the master stood in its own list.
@@ -70,7 +70,7 @@ extension LongTier {
                 try cluster.master.launch()
                 #expect(try cluster.master.waitForEnd() == 2)
                 let words = "id 1 is this node's, by its node.state, and in the list it is that of another node"
-                #expect(cluster.master.logText.contains("ddbnode: the list of members in \(list) is wrong: \(words)"))
+                #expect(cluster.master.logs("ddbnode: the list of members in \(list) is wrong: \(words)"))
 
                 // Follow Docs/Troubleshooting.md, "The list of members is wrong".
                 Processes.shell("mv \(list) \(list).wrong")
@@ -98,8 +98,8 @@ extension LongTier {
                 }
                 try launchEmpty()
                 #expect(try master.waitForEnd() == 1)
-                #expect(master.logText.contains(#"runs already, and this address is one of its nodes'"#))
-                #expect(master.logText.contains(#"start as a slave: "role": "slave", "master": "127.0.0.1:\#(slave.port)""#))
+                #expect(master.logs(#"runs already, and this address is one of its nodes'"#))
+                #expect(master.logs(#"start as a slave: "role": "slave", "master": "127.0.0.1:\#(slave.port)""#))
 
                 // With nobody there to tell it, it can't know.
                 try slave.stop()

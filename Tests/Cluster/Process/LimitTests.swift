@@ -42,7 +42,7 @@ extension LongTier {
                 #expect(taken.count > 10 && taken.count < 60, "\(taken.count) taken")
                 #expect(!refusals.isEmpty && Set(refusals) == ["TOO-MANY-CONNECTIONS"], "\(refusals)")
                 for client in taken + [first] { try client.ok(".ping") }
-                #expect(cluster.master.logText.contains("no descriptor left for new clients"))
+                #expect(cluster.master.logs("no descriptor left for new clients"))
                 for client in taken { client.close() }
                 try waitUntil("a new client is taken") { (try? cluster.master.connect().run("SELECT 2"))?.error == nil }
             }

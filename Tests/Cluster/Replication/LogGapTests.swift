@@ -32,7 +32,7 @@ extension LongTier {
             #expect(try slave.connect().value("SELECT GROUP_CONCAT(v ORDER BY v) FROM d.t") == "1,2,3,4,5,6")
             let parts = lost.split(separator: "-").compactMap { UInt64($0) }
             let explanation = "transaction 0-1-\(parts[2] + 1) comes after 0-1-\(parts[2] - 1): what is between them is missing"
-            #expect(slave.logText.contains(explanation), "\(lost)")
+            #expect(slave.logs(explanation), "\(lost)")
         }
 
         @Test func `a commit that waits for good behind a gap is named, and gone after the documented way out`() throws {
@@ -74,7 +74,7 @@ extension LongTier {
                 try client.ok("INSERT INTO d.t VALUES (3)")
                 try cluster.waitForSlaves()
                 try cluster.requireSameEverywhere()
-                #expect(cluster.slave(1).logText.contains("transaction 0-1-5000 comes after 0-1-2: what is between them is missing"))
+                #expect(cluster.slave(1).logs("transaction 0-1-5000 comes after 0-1-2: what is between them is missing"))
             }
         }
     }

@@ -63,7 +63,7 @@ extension ClusterTier {
                 try client.ok("DELETE FROM d.watched")
                 try cluster.waitForSlaves()
                 #expect(try slave.status("rebuilds") == "0")
-                #expect(slave.logText.contains("skipping row errors on a MEMORY table whose rows this node lost"))
+                #expect(slave.logs("skipping row errors on a MEMORY table whose rows this node lost"))
                 try waitUntil("the appliers are strict again") { try slave.root("SELECT @@GLOBAL.slave_exec_mode") == "STRICT" }
                 #expect(!slave.logText.contains("behind the node's back"))
             }

@@ -78,7 +78,8 @@ extension ClusterTier {
                 let gtids = try (1...30).map { try client.ok("INSERT INTO d.parent VALUES (\($0))").gtid }
                 slave.signalDatabase(SIGCONT)
                 try waitUntil("it is rebuilt", within: 90) { try slave.status("rebuilds") == "1" }
-                #expect(slave.logText.split(separator: "\n").contains { $0.contains("was rebuilt") && $0.contains(gtids[19] ?? "?") })
+                let line = try waitFor("it logs the rebuild") { slave.logText.split(separator: "\n").first { $0.contains("was rebuilt") } }
+                #expect(line.contains(gtids[19] ?? "?"), "\(slave.logText)")
                 try cluster.requireSameEverywhere()
             }
         }

@@ -92,7 +92,7 @@ extension LongTier {
                 try master.connect().ok(".resume")
                 try cluster.switchOver(to: cluster.slave(1))
                 try requireSame(cluster)
-                #expect(master.logText.contains("taking a snapshot"))
+                #expect(master.logs("taking a snapshot"))
             }
         }
 

@@ -25,7 +25,7 @@ extension LongTier {
                 #expect(Double(tried) < 20 + 11 * seconds, "\(tried) in \(seconds) s")
                 let told = try node.status(of: "u", "guessing")
                 #expect(told.contains("wrong passwords from 127.0.0.1"), "\(told)")
-                #expect(node.logText.contains("possible password guessing"))
+                #expect(node.logs("possible password guessing"))
                 for client in suspects { client.close() }
                 let atClose = try denied()
                 _ = try node.login("u")

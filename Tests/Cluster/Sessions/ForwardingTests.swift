@@ -253,7 +253,7 @@ extension ClusterTier {
                     try client.refused("CONNECTION-LOST", "INSERT INTO d.t (v) VALUES ('x')")
                     #expect(try client.value("SELECT COUNT(*) FROM d.t") == "0", "reads go on")
                 }
-                #expect(slave.logText.contains("the peer at 127.0.0.1:\(port) does not follow the forwarding protocol"))
+                #expect(slave.logs("the peer at 127.0.0.1:\(port) does not follow the forwarding protocol"))
                 #expect(slave.memory < 300 << 20, "\(slave.memory)")
             }
         }

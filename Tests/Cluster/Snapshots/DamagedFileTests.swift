@@ -66,7 +66,7 @@ extension LongTier {
                 let health = try damaged.status("health")
                 #expect(health.contains("it acknowledged up to 0-1-10"), "\(health)")
                 #expect(health.contains("has lost a part of its log"))
-                #expect(loss == .tailCut || loss == .folderGone || damaged.logText.contains("the journal is damaged: it ends before the damage now"))
+                #expect(loss == .tailCut || loss == .folderGone || damaged.logs("the journal is damaged: it ends before the damage now"))
                 // The other one asks for votes meanwhile, some times in each timeout.
                 let deadline = ContinuousClock.now + .seconds(5)
                 while ContinuousClock.now < deadline { try #require(cluster.leader == nil) }
@@ -130,7 +130,7 @@ extension LongTier {
                 try old.launch()
                 try old.waitUntilServing(within: 90)
                 try waitUntil("it has all") { try old.status("applied") == new.status("applied") && old.status("journal.damage") == "none" }
-                #expect(old.logText.contains("the binlog of its database, which was the master's, can't be read"))
+                #expect(old.logs("the binlog of its database, which was the master's, can't be read"))
                 try cluster.requireSameEverywhere()
             }
         }
@@ -147,7 +147,7 @@ extension LongTier {
                     if let damaged { try Processes.write(damaged, to: path) } else { unlink(path) }
                     try slave.launch()
                     #expect(try slave.waitForEnd() != 0)
-                    #expect(slave.logText.contains("\(path)") && slave.logText.contains("is damaged"), "\(slave.logText)")
+                    #expect(slave.logs("\(path)") && slave.logs("is damaged"), "\(slave.logText)")
                 }
                 try Processes.write(name == "members" ? Files.text("\(cluster.master.data)/members") ?? "" : text, to: path)
                 try slave.launch()

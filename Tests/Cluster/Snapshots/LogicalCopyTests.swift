@@ -25,7 +25,7 @@ extension ClusterTier {
 
         private func requireFilled(_ cluster: Cluster, _ slave: NodeProcess) throws {
             try slave.waitUntilServing(within: 120)
-            #expect(slave.logText.contains("the snapshot is in use"))
+            #expect(slave.logs("the snapshot is in use"))
             try waitUntil("\(slave.name) follows") { try slave.status("link").hasPrefix("receiving") }
             try cluster.master.connect().ok("REPLACE INTO d.t VALUES (100001, 'after', NULL)")
             try cluster.requireSameEverywhere()
@@ -46,7 +46,7 @@ extension ClusterTier {
                 try waitUntil("writes go on") { load.count > count + 100 }
                 try load.finish(on: cluster)
                 try requireFilled(cluster, slave)
-                #expect(cluster.master.logText.contains("kind=logical"))
+                #expect(cluster.master.logs("kind=logical"))
                 #expect(try server.root("SELECT COUNT(*) FROM d.kept FOR SYSTEM_TIME ALL") == "2", "history, too")
                 // Nobody else is to feed it once its node is gone.
                 if geteuid() == 0 {
@@ -71,7 +71,7 @@ extension ClusterTier {
                 try slave.waitUntilServing(within: 120)
                 try load.finish(on: cluster)
                 try requireFilled(cluster, slave)
-                #expect(cluster.slave(1).logText.contains("snapshot given"))
+                #expect(cluster.slave(1).logs("snapshot given"))
                 #expect(!cluster.master.logText.contains("giving a snapshot"))
             }
         }

@@ -65,7 +65,7 @@ extension ClusterTier {
                 try waitUntil("it is rebuilt") { try slave.status("rebuilds") == "1" }
                 try client.ok("INSERT INTO d.t VALUES (6, 6)")
                 try cluster.requireSameEverywhere()
-                #expect(slave.logText.contains("can't apply what its master could") && slave.logText.contains("error_number=\(damage.error)"))
+                #expect(slave.logs("can't apply what its master could") && slave.logs("error_number=\(damage.error)"))
                 let record = try #require(Files.text(slave.data + "/audit.log"))
                 #expect(record.contains("can't apply what its master could"))
                 #expect(!(slave.logText + record).contains("987654321"), "a value, which could be a password")
@@ -200,7 +200,7 @@ extension ClusterTier {
                 try waitUntil("the copy is in use") { slave.logText.contains("the snapshot is in use") }
                 try client.ok("INSERT INTO d.t VALUES (5, 5)")
                 try cluster.requireSameEverywhere()
-                #expect(slave.logText.contains("requested by an operator"))
+                #expect(slave.logs("requested by an operator"))
             }
         }
 

@@ -100,7 +100,7 @@ extension LongTier {
                 try #require(broken.code == 0, "\(broken.output)")
                 try slave.launch()
                 try cluster.requireFollowing()
-                #expect(slave.logText.contains("the old files are put back"))
+                #expect(slave.logs("the old files are put back"))
                 try waitUntil("the audit log has the failure") {
                     try slave.connect().rows(".events").contains { $0.contains("no snapshot to be had") }
                 }
@@ -120,7 +120,7 @@ extension LongTier {
                 try #require(wrong.code == 0, "\(wrong.output)")
                 try slave.launch()
                 try cluster.requireFollowing()
-                #expect(slave.logText.contains("it holds 0-1-3 but the donor reported 0-1-2"))
+                #expect(slave.logs("it holds 0-1-3 but the donor reported 0-1-2"))
             }
         }
     }

@@ -21,7 +21,7 @@ extension LongTier {
                 try waitUntil("writes go on", within: 60) { load.acknowledged >= goal }
                 try load.finish(on: cluster)
                 try cluster.requireSameEverywhere()
-                #expect(late.logText.contains("the snapshot is in use"))
+                #expect(late.logs("the snapshot is in use"))
                 #expect(!cluster.master.logText.contains("giving a snapshot"))
                 #expect(cluster.slaves.contains { $0.logText.contains("snapshot given") })
             }
@@ -54,7 +54,7 @@ extension LongTier {
                 try waitUntil("it is applied now") { try donor.connect().value("SELECT v FROM d.t WHERE id = 100000") == "during" }
                 try late.launch()
                 try cluster.requireFollowing()
-                #expect(late.logText.contains("the snapshot is in use"))
+                #expect(late.logs("the snapshot is in use"))
                 #expect(!donor.logText.contains("replica threads stopped"))
             }
         }
@@ -71,7 +71,7 @@ extension LongTier {
                 Glibc.kill(copier, SIGCONT)
                 try late.waitUntilServing(within: 120)
                 #expect(try late.root("SELECT COUNT(*) FROM d.t") == "6000")
-                #expect(late.logText.contains("which somebody wrote past its node"))
+                #expect(late.logs("which somebody wrote past its node"))
             }
         }
 
@@ -117,7 +117,7 @@ extension LongTier {
                 try late.waitUntilServing()
                 try waitUntil("the joiner has all") { try late.connect().value("SELECT v FROM d.t WHERE id = 100000") == "elected" }
                 #expect(try late.connect().value("SELECT COUNT(*) FROM d.t") == "6001")
-                #expect(other.logText.contains("snapshot given"))
+                #expect(other.logs("snapshot given"))
             }
         }
     }

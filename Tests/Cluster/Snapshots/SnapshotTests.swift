@@ -23,7 +23,7 @@ extension ClusterTier {
                 try cluster.master.connect().ok("INSERT INTO d.t VALUES (100000, 'during')")
                 kill(pid, SIGCONT)
                 try cluster.requireFollowing()
-                #expect(slave.logText.contains("the snapshot is in use"))
+                #expect(slave.logs("the snapshot is in use"))
                 #expect(try cluster.master.status("snapshot.serving") == "none")
                 let given = try #require(cluster.master.logText.firstMatch(of: /snapshot given.*bytes=(\d+)/).flatMap { Double($0.1) })
                 #expect((0.8...1.2).contains(expected / given))
@@ -69,7 +69,7 @@ extension ClusterTier {
                     let slave = try cluster.add("slave\(number)", settings)
                     try slave.launch()
                     try slave.waitUntilServing(within: 120)
-                    #expect(slave.logText.contains("the snapshot is in use"))
+                    #expect(slave.logs("the snapshot is in use"))
                 }
                 try load.finish(on: cluster)
                 try cluster.requireSameEverywhere()
@@ -94,7 +94,7 @@ extension ClusterTier {
                 kill(pid, SIGCONT)
                 try waitUntil("it has the copy", within: 60) { slave.logText.contains("the snapshot is in use") }
                 try cluster.requireFollowing()
-                #expect(slave.logText.contains("the journal is being reset"))
+                #expect(slave.logs("the journal is being reset"))
             }
         }
 

@@ -73,6 +73,9 @@ extension NodeProcess: ReachedDatabase {
 
     var logText: String { Files.text(log) ?? "" }
 
+    /// Another thread writes the log, so a line may appear only after a reply has shown its event.
+    func logs(_ text: String) -> Bool { (try? waitUntil("it logs \(text)", within: 5) { logText.contains(text) }) != nil }
+
     /// The times in the log at which the first snapshot began to arrive and was in use. They sort as text, and are empty if they are missing.
     /// A request that the donor refuses does not count, because the node then gives up its turn.
     var firstSnapshotPeriod: (began: Substring, ended: Substring) {
