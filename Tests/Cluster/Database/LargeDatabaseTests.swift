@@ -92,16 +92,21 @@ extension ClusterTier {
                 let first = try Driver(cluster.master, database: "d")
                 try first.run("CREATE PROCEDURE last() DO 0")
                 try first.run("CALL last()")
-                try cluster.master.root("SET GLOBAL userstat = 1")
+                // Newer servers keep no statistics for system tables. The node's checksums of the grant tables grow with time, so they do not count.
+                let grants = ["global_priv", "db", "tables_priv", "procs_priv", "roles_mapping", "proxies_priv"].map {
+                    "(SELECT COUNT(*) FROM mysql.\($0))"
+                }
+                let grantCount = try #require(Int(try cluster.master.root("SELECT " + grants.joined(separator: " + "))))
+                func rowsRead() throws -> Int { try counter("Rows_read", cluster.master) - counter("Com_checksum", cluster.master) * grantCount }
+                let before = try rowsRead()
                 try first.run("CREATE PROCEDURE outer_ping() CALL ping()")
                 let idle = try (0..<12).map { _ in try Driver(cluster.master, database: "d") }
                 for driver in idle { try driver.run("CALL outer_ping()") }
-                let scans = "SELECT ROWS_READ FROM information_schema.TABLE_STATISTICS WHERE TABLE_NAME = 'proc'"
                 try first.run("CREATE OR REPLACE PROCEDURE ping() SET @state = 7")
                 try first.run("CALL outer_ping()")
                 for driver in idle { try driver.run("CALL last()") }
                 #expect(try first.run("SELECT @state") == ["7"])
-                #expect(try #require(Int(try cluster.master.root(scans))) < Self.tableCount / 3)
+                #expect(try rowsRead() - before < Self.tableCount / 3)
             }
         }
 
