@@ -124,7 +124,7 @@ class Suites(Drivers):
         for kind in ("pure", "libmysqlclient"):
             ran = self.run([self.python, HERE / "programs" / "mysql_connector.py", kind], port, 120)
             if ran.returncode != 0 and port == servers.plain:
-                raise SystemExit(f"compatibility: Oracle's connector does not run at a plain server: {ran.stderr[-1000:]}")
+                raise SystemExit(f"compatibility: Oracle's connector ends with {ran.returncode} at a plain server: {ran.stderr[-1000:]}")
             outcomes[kind] = ran.stdout + ran.stderr[-600:]
         return outcomes
 
