@@ -86,6 +86,20 @@ extension ClusterTier {
             }
         }
 
+        @Test func `an inspection knows the sizes of compressed tables, and of names that differ only in case`() throws {
+            try Cluster.runWithSchema([]) { cluster in
+                let parted = "(i INT PRIMARY KEY) PARTITION BY HASH (i) PARTITIONS 2"
+                for (sql, bytes) in [
+                    ("CREATE TABLE d.p \(parted)", 32 << 10), ("CREATE TABLE d.P \(parted)", 64 << 10),
+                    ("CREATE TABLE d.`é` (i INT PRIMARY KEY) ROW_FORMAT=COMPRESSED KEY_BLOCK_SIZE=2", 66 << 10),
+                ] {
+                    let client = try cluster.master.connect()
+                    try client.ok(sql)
+                    #expect(try client.ok(".inspect").rows.contains(["data.table_bytes", "\(bytes)"]), "\(sql)")
+                }
+            }
+        }
+
         @Test func `a CALL reads no other routine, and keeps no connection`() throws {
             try Cluster.runWithSchema(Self.schema, ["pool": #"{"connectionsMax": 8}"#]) { cluster in
                 try fill(cluster, "CREATE PROCEDURE many.p#() BEGIN CREATE TEMPORARY TABLE r (i INT); CALL d.ping(); END")

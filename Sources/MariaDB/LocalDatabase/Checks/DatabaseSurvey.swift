@@ -32,8 +32,11 @@ package struct DatabaseSurvey: Sendable {
         "SHOW GLOBAL VARIABLES WHERE Variable_name IN (\(variableNames.map { "'\($0)'" }.joined(separator: ",")))",
         "SELECT PLUGIN_NAME, PLUGIN_LIBRARY FROM information_schema.PLUGINS WHERE PLUGIN_STATUS = 'ACTIVE' AND PLUGIN_LIBRARY IS NOT NULL",
     ]
-    private static let statisticsSQL: String =
-        "SELECT database_name, table_name, (clustered_index_size + sum_of_other_index_sizes) * @@innodb_page_size FROM mysql.innodb_table_stats"
+    /// The statistics count pages, so they give no size if a table has smaller ones.
+    private static let statisticsSQL: String = """
+        SELECT database_name, table_name, (clustered_index_size + sum_of_other_index_sizes) * @@innodb_page_size FROM mysql.innodb_table_stats \
+        WHERE NOT EXISTS (SELECT 1 FROM information_schema.INNODB_SYS_TABLES WHERE ZIP_PAGE_SIZE > 0)
+        """
     private static let queue: DispatchQueue = DispatchQueue(label: "ddbnode.survey")
     private static let timeoutMs: Int = 60_000
 
@@ -93,7 +96,7 @@ package struct DatabaseSurvey: Sendable {
             let others: [ObjectName] = tables.filter { $0.engine != "InnoDB" || stored[$0.name] == nil }.map(\.name)
             guard !others.isEmpty else { return done(.success(stored)) }
             let list: (KeyPath<ObjectName, String>) -> String = { part in
-                Set(others.map { Quoting.stringLiteral($0[keyPath: part]) }).joined(separator: ", ")
+                Set(others.map { "BINARY " + Quoting.stringLiteral($0[keyPath: part]) }).joined(separator: ", ")
             }
             connection.readTables(TableQuery(where: "TABLE_SCHEMA IN (\(list(\.database))) AND TABLE_NAME IN (\(list(\.name)))", [.sizes])) {
                 done($0.map { opened in stored.merging(opened.map { ($0.name, $0.bytes) }) { $1 } })
