@@ -78,6 +78,8 @@ extension LongTier {
                 let external = try cluster.add("external", server.settings)
                 try external.launch()
                 try external.waitUntilServing(within: 120)
+                // The master also keeps the last 4 MB of its log in memory.
+                try cluster.master.root("CREATE TABLE d.large SELECT seq, REPEAT('x', 60000) AS body FROM d.seq_1_to_100")
                 try cluster.waitForSlaves()
                 try cluster.master.purgeBinlog()
                 let slave = try cluster.add("slave")

@@ -31,7 +31,8 @@ extension LongTier {
             try Cluster.run(slaves: 0) { cluster in
                 let first = try cluster.master.connect()
                 #expect(try first.value("SELECT 1") == "1")
-                #expect(Processes.shell("prlimit --pid \(cluster.master.pid) --nofile=64:64").code == 0)
+                let limit = "$(($(ls /proc/\(cluster.master.pid)/fd | wc -l) + 30))"
+                #expect(Processes.shell("prlimit --pid \(cluster.master.pid) --nofile=\(limit)").code == 0)
                 var (taken, refusals): ([Client], [String]) = ([], [])
                 for _ in 0..<80 {
                     let client = try cluster.master.connect()
