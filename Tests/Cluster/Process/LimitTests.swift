@@ -40,7 +40,7 @@ extension LongTier {
                     guard let reply = try? client.run(".ping") else { continue }
                     if let error = reply.error { refusals.append(error.code) } else { taken.append(client) }
                 }
-                #expect(taken.count > 10 && taken.count < 60, "\(taken.count) taken")
+                #expect(taken.count > 10 && taken.count < 40, "\(taken.count) taken")
                 #expect(!refusals.isEmpty && Set(refusals) == ["TOO-MANY-CONNECTIONS"], "\(refusals)")
                 for client in taken + [first] { try client.ok(".ping") }
                 #expect(cluster.master.logs("no descriptor left for new clients"))
