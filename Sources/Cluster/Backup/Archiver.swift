@@ -29,9 +29,7 @@ import ReplicationLog
     }
 
     /// Only the archiver's queue uses the writer.
-    private final class WriterBox: @unchecked Sendable {
-        var writer: ArchiveWriter?
-    }
+    private final class WriterBox: @unchecked Sendable { var writer: ArchiveWriter? }
 
     private static let flushIntervalMs: Int = 800
     private static let bufferBytesMax: Int = 4 << 20
@@ -60,8 +58,7 @@ import ReplicationLog
 
     init(
         _ context: NodeContext, _ access: BackupAccess, _ history: History, _ environment: ServerEnvironment,
-        standing: @escaping @LoopActor () -> Standing,
-        report: @escaping @LoopActor (Event) -> Void
+        standing: @escaping @LoopActor () -> Standing, report: @escaping @LoopActor (Event) -> Void
     ) {
         self.context = context
         self.history = history
@@ -117,9 +114,7 @@ import ReplicationLog
         write(currentAt: nil, then: { [self] in readNextSource() }) { writer throws(OperationFailure) in
             while !cursor.isAtEnd {
                 let events: [UInt8]
-                do throws(JournalProblem) { events = try cursor.readEvents() } catch {
-                    throw OperationFailure("\(error)")
-                }
+                do throws(JournalProblem) { events = try cursor.readEvents() } catch { throw OperationFailure("\(error)") }
                 try writer.append(events)
             }
         }
@@ -128,12 +123,9 @@ import ReplicationLog
     /// The reader pauses between intervals, because reading each transaction at its commit costs several wake-ups.
     private func followBinlog() {
         var started: CommittedLogReader?
-        started = context.replicationLog.committedTransactions(after: history.end, readerID: Self.readerID) {
-            [self] gtid, event, isLast in
+        started = context.replicationLog.committedTransactions(after: history.end, readerID: Self.readerID) { [self] gtid, event, isLast in
             buffer += event
-            guard buffer.count >= Self.bufferBytesMax || isLast && Position(gtid) >= goal?.position ?? .start else {
-                return true
-            }
+            guard buffer.count >= Self.bufferBytesMax || isLast && Position(gtid) >= goal?.position ?? .start else { return true }
             flushIfDue()
             return false
         } failed: { [self] reason in

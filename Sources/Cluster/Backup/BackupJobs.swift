@@ -39,9 +39,7 @@ import SystemIO
     var hasRunningJob: Bool { jobs.contains { !$0.isDone } }
 
     /// Removes what a restore has left that was interrupted by the end of the process.
-    func removeScratchFiles(_ access: BackupAccess) {
-        restores.async { try? FileTree.remove(access.scratchDirectory) }
-    }
+    func removeScratchFiles(_ access: BackupAccess) { restores.async { try? FileTree.remove(access.scratchDirectory) } }
 
     func add() throws(ReplyError) -> Job {
         if jobs.count == Self.jobsMax {
@@ -55,9 +53,7 @@ import SystemIO
         return job
     }
 
-    func status(of id: String) -> BackupJobStatus {
-        jobs.first { $0.id == id }?.status ?? .failed(Self.lostReason)
-    }
+    func status(of id: String) -> BackupJobStatus { jobs.first { $0.id == id }?.status ?? .failed(Self.lostReason) }
 
     private func run(
         _ job: Job, on queue: DispatchQueue, done: @escaping @LoopActor @Sendable (OperationFailure?) -> Void,
@@ -92,13 +88,11 @@ import SystemIO
             guard let target = request.target else { throw OperationFailure("the request names no moment") }
             let live = try access.connect()
             try restore.check(on: live)
-            let plan: RestorePlan = try RestorePlan(
-                current: history, RestorePlan.Request(target, history: request.history, skipped: request.skipped))
+            let plan: RestorePlan = try RestorePlan(current: history, RestorePlan.Request(target, history: request.history, skipped: request.skipped))
             let restored: RestoredDatabase
             do throws(OperationFailure) { restored = try Self.restore(plan, access, job: job) } catch {
                 guard error.isLostObject, let base = plan.alternative else { throw error }
-                let fallback: RestorePlan.Request = RestorePlan.Request(
-                    target, history: plan.history.id, base: base.name, skipped: request.skipped)
+                let fallback: RestorePlan.Request = RestorePlan.Request(target, history: plan.history.id, base: base.name, skipped: request.skipped)
                 restored = try Self.restore(try RestorePlan(current: history, fallback), access, job: job)
             }
             let count = try restore.run(from: restored, to: live) { text in
@@ -110,21 +104,13 @@ import SystemIO
         }
     }
 
-    private nonisolated static func restore(_ plan: RestorePlan, _ access: BackupAccess, job: Job)
-        throws(OperationFailure) -> RestoredDatabase
-    {
-        try RestoredDatabase(
-            plan, work: access.scratchDirectory, machine: access.settings.database, progress: job.report)
+    private nonisolated static func restore(_ plan: RestorePlan, _ access: BackupAccess, job: Job) throws(OperationFailure) -> RestoredDatabase {
+        try RestoredDatabase(plan, work: access.scratchDirectory, machine: access.settings.database, progress: job.report)
     }
 
-    func drill(
-        _ history: String, _ access: BackupAccess, job: Job,
-        done: @escaping @LoopActor @Sendable (OperationFailure?) -> Void
-    ) {
+    func drill(_ history: String, _ access: BackupAccess, job: Job, done: @escaping @LoopActor @Sendable (OperationFailure?) -> Void) {
         run(job, on: restores, done: done) { () throws(OperationFailure) in
-            guard let repository = try access.findRepository()?.repository else {
-                throw OperationFailure("this node knows no repository yet")
-            }
+            guard let repository = try access.findRepository()?.repository else { throw OperationFailure("this node knows no repository yet") }
             let plan: RestorePlan = try RestorePlan(repository, RestorePlan.Request(.latest, history: history)) { _ in }
             _ = try Self.restore(plan, access, job: job).completeDrill()
             return .done(encodedRecords: [])

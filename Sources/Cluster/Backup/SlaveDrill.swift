@@ -22,10 +22,7 @@ import EventLoop
     private let done: @LoopActor (Outcome) -> Void
 
     /// Its requests keep it alive until it calls `done`.
-    init(
-        _ loop: EventLoop, history: String, slaves: [NodeID], send: @escaping Sender,
-        done: @escaping @LoopActor (Outcome) -> Void
-    ) {
+    init(_ loop: EventLoop, history: String, slaves: [NodeID], send: @escaping Sender, done: @escaping @LoopActor (Outcome) -> Void) {
         self.loop = loop
         self.history = history
         self.slaves = slaves
@@ -36,9 +33,7 @@ import EventLoop
     func askNextSlave() {
         guard let slave = slaves.popLast() else { return done(.noSlave) }
         send(.drill(history: history), slave) { [self] rows in
-            guard let job = rows?.first(where: { $0.first == "job" })?.last.flatMap(\.self) else {
-                return askNextSlave()
-            }
+            guard let job = rows?.first(where: { $0.first == "job" })?.last.flatMap(\.self) else { return askNextSlave() }
             poll(job, on: slave, unanswered: 0)
         }
     }

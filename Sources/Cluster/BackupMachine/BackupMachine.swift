@@ -63,8 +63,7 @@ package struct BackupMachine: Sendable {
         case outdated
     }
 
-    package static let interruptedBaseReason: String =
-        "the base backup was interrupted by a change of master or of the repository's state"
+    package static let interruptedBaseReason: String = "the base backup was interrupted by a change of master or of the repository's state"
     package static let lostHistoryReason: String = "the repository no longer has all of this history"
     private static let reviewIntervalMs: Int = 30_000
     /// Stores charge for requests, so an idle cluster looks at its repository only this often.
@@ -132,9 +131,7 @@ package struct BackupMachine: Sendable {
             actions.append(.drill)
         }
         // A running restore may be reading the oldest objects, and a running base backup has no manifest yet.
-        if let tidy = tidying.ticked(mayExpire: !isDrilling && !conditions.hasRunningJob && !isTakingBase) {
-            actions.append(tidy)
-        }
+        if let tidy = tidying.ticked(mayExpire: !isDrilling && !conditions.hasRunningJob && !isTakingBase) { actions.append(tidy) }
         return actions
     }
 
@@ -167,17 +164,13 @@ package struct BackupMachine: Sendable {
             return [.startArchiver]
         case .reviewed(let reviewed, let contents):
             guard reviewed == history else { return [] }
-            guard let contents else {
-                return stopArchiving(conditions) + breakChain(reviewed, Self.lostHistoryReason)
-            }
+            guard let contents else { return stopArchiving(conditions) + breakChain(reviewed, Self.lostHistoryReason) }
             adopt(contents)
             tidying.historyReviewed()
             retryBackoff.reset()
             // The oldest base backup is about to expire, and the next review must notice that.
             let secondAge: Int? = contents.baseTimes.dropFirst().first.map { conditions.now.seconds - $0.seconds }
-            if tidying.outcome == .done, secondAge ?? .min >= conditions.intervals.keepSeconds ?? .max {
-                isSettled = false
-            }
+            if tidying.outcome == .done, secondAge ?? .min >= conditions.intervals.keepSeconds ?? .max { isSettled = false }
             scheduleReview(conditions)
             return []
         }
@@ -243,9 +236,7 @@ package struct BackupMachine: Sendable {
     private func dueRequest(_ conditions: BackupConditions) -> Request? {
         switch state {
         case .observing:
-            conditions.duty == .slave
-                ? .readEnd(toleratesFailure: nextRequestMs == 0, checksRepository: conditions.nowMs >= nextCheckMs)
-                : nil
+            conditions.duty == .slave ? .readEnd(toleratesFailure: nextRequestMs == 0, checksRepository: conditions.nowMs >= nextCheckMs) : nil
         case .leavingHistory: conditions.duty == .master ? .readHistoryID : nil
         case .opening: conditions.duty == .master ? .open(replacing: broken?.history) : nil
         case .archiving: .review
@@ -253,9 +244,7 @@ package struct BackupMachine: Sendable {
     }
 
     private mutating func scheduleReview(_ conditions: BackupConditions) {
-        let idleMs: Int = min(
-            Self.idleReviewIntervalMs,
-            max(Self.reviewIntervalMs, (conditions.intervals.keepSeconds ?? .max / 1000) * 1000 / 2))
+        let idleMs: Int = min(Self.idleReviewIntervalMs, max(Self.reviewIntervalMs, (conditions.intervals.keepSeconds ?? .max / 1000) * 1000 / 2))
         nextCheckMs = conditions.nowMs + Self.reviewIntervalMs
         nextRequestMs = isSettled && healthProblem(conditions) == nil ? conditions.nowMs + idleMs : nextCheckMs
         isSettled = true
@@ -274,9 +263,7 @@ package struct BackupMachine: Sendable {
 
     /// Notices drills and deletions by others.
     private mutating func adopt(_ contents: HistoryContents) {
-        if let drill = contents.lastDrill, schedule.lastDrill.map({ $0 < drill }) ?? true {
-            schedule.drillEnded(error: nil, at: drill)
-        }
+        if let drill = contents.lastDrill, schedule.lastDrill.map({ $0 < drill }) ?? true { schedule.drillEnded(error: nil, at: drill) }
         // The listing may be older than a base backup that has ended since.
         let isCurrent: Bool = contents.baseTimes.last.map { $0.seconds + 1 >= schedule.lastBase?.seconds ?? 0 } ?? true
         if !isTakingBase, isCurrent {
@@ -319,18 +306,13 @@ package struct BackupMachine: Sendable {
     package func healthProblem(_ conditions: BackupConditions) -> String? {
         if let reason = error ?? conditions.storeTrouble { return "Backups do not work: \(reason)." }
         if case .observing(let stalledAt?) = state {
-            return
-                "The archive is complete only up to \(stalledAt.text); check that the master has the same backup settings."
+            return "The archive is complete only up to \(stalledAt.text); check that the master has the same backup settings."
         }
         guard conditions.isMaster else { return nil }
-        if let broken {
-            return "The backup chain is broken, because \(broken.reason); a new base backup will continue it."
-        }
+        if let broken { return "The backup chain is broken, because \(broken.reason); a new base backup will continue it." }
         if let reason = schedule.baseError { return "The last base backup has failed: \(reason)." }
         if let reason = schedule.drillError { return "The last restore drill has failed: \(reason)." }
-        if case .failed(let reason, _) = tidying.outcome {
-            return "Old backups cannot be compacted or deleted: \(reason)."
-        }
+        if case .failed(let reason, _) = tidying.outcome { return "Old backups cannot be compacted or deleted: \(reason)." }
         let time: Moment = history == nil ? lastArchiving : end?.checkedAt ?? lastArchiving
         guard conditions.now.seconds - time.seconds > Self.staleSeconds else { return nil }
         guard history != nil else { return "Nothing is archived, because the repository does not answer." }
@@ -338,9 +320,7 @@ package struct BackupMachine: Sendable {
     }
 
     package var summary: String {
-        guard let restorable else {
-            return schedule.firstBase == nil ? "There is no base backup yet." : "The first base backup is complete."
-        }
+        guard let restorable else { return schedule.firstBase == nil ? "There is no base backup yet." : "The first base backup is complete." }
         return "Backups can restore \(restorable.lowerBound.text) to \(restorable.upperBound.text). "
             + (schedule.lastDrill.map { "The last drill was at \($0.text)." } ?? "No drill has run yet.")
             + (tidying.outcome == .deletionRefused ? " The store does not let expired backups be deleted yet." : "")

@@ -36,7 +36,5 @@ package struct TidySchedule: Sendable {
         return .tidy(expires: expires)
     }
 
-    mutating func ended(_ result: Outcome) {
-        if runExpires.take() == true || result != .done { outcome = result }
-    }
+    mutating func ended(_ result: Outcome) { if runExpires.take() == true || result != .done { outcome = result } }
 }

@@ -16,12 +16,8 @@ package struct BackupClient {
     }
 
     /// Starts a job, and returns its records when it is done.
-    private func run<Record: BackupRecord>(_ request: BackupRequest, for type: Record.Type) throws(CommandFailure)
-        -> [Record]
-    {
-        guard let master = try client.overview().master?.id else {
-            throw CommandFailure("the cluster has no master now", .unavailable)
-        }
+    private func run<Record: BackupRecord>(_ request: BackupRequest, for type: Record.Type) throws(CommandFailure) -> [Record] {
+        guard let master = try client.overview().master?.id else { throw CommandFailure("the cluster has no master now", .unavailable) }
         let poll: BackupRequest = .status(job: try client.run(request.command, on: master)["job"] ?? "")
         while true {
             SystemThread.pause(milliseconds: 100)
@@ -49,17 +45,13 @@ package struct BackupClient {
         for result in try run(.restoreTable(request), for: RestoredTable.self) {
             let origin: String = "\(request.table) had at \(result.position) (\(result.time))"
             let skipped: String = request.skipped.map(\.description).joined(separator: ", ")
-            let warning: [String] =
-                skipped.isEmpty
-                ? [] : ["Its rows may differ from the original ones, because the replay has skipped \(skipped)."]
+            let warning: [String] = skipped.isEmpty ? [] : ["Its rows may differ from the original ones, because the replay has skipped \(skipped)."]
             let fields: [(String, JSONValueTree)] = [
-                ("table", .text("\(request.copy)")), ("rows", .number(result.rowCount)),
-                ("position", .text(result.position)),
+                ("table", .text("\(request.copy)")), ("rows", .number(result.rowCount)), ("position", .text(result.position)),
                 ("time", .text(result.time)),
             ]
             terminal.result(
-                ["\(request.copy) has the \(result.rowCount) rows that \(origin). It has no foreign keys or triggers."]
-                    + warning,
+                ["\(request.copy) has the \(result.rowCount) rows that \(origin). It has no foreign keys or triggers."] + warning,
                 json: .object(fields))
         }
     }
@@ -68,17 +60,13 @@ package struct BackupClient {
         let changes: [LoggedChange] = try run(.search(query), for: LoggedChange.self)
         let objects: [JSONValueTree] = changes.map {
             .object([
-                ("time", .text($0.time)), ("gtid", .text($0.gtid)), ("table", .text($0.table)),
-                ("kind", .text($0.kind)),
+                ("time", .text($0.time)), ("gtid", .text($0.gtid)), ("table", .text($0.table)), ("kind", .text($0.kind)),
                 ("rows", .number($0.rowCount)), ("history", .text($0.history ?? "")),
             ])
         }
-        let columns: [String] =
-            ["TIME", "GTID", "TABLE", "KIND", "ROWS"] + (changes.contains { $0.history != nil } ? ["HISTORY"] : [])
-        let lines: [String] = StatusScreen.table(
-            columns, changes.map { $0.fields.prefix(columns.count).map { $0.isEmpty ? nil : $0 } })
-        let none =
-            "No change matches. Without --since, the search covers 24 hours. A DELETE in a system-versioned table counts as an update."
+        let columns: [String] = ["TIME", "GTID", "TABLE", "KIND", "ROWS"] + (changes.contains { $0.history != nil } ? ["HISTORY"] : [])
+        let lines: [String] = StatusScreen.table(columns, changes.map { $0.fields.prefix(columns.count).map { $0.isEmpty ? nil : $0 } })
+        let none = "No change matches. Without --since, the search covers 24 hours. A DELETE in a system-versioned table counts as an update."
         terminal.result(changes.isEmpty ? [none] : lines, json: .object([("changes", .list(objects))]))
     }
 }

@@ -18,8 +18,7 @@ package final class ClusterClient {
 
     package init(_ access: NodeAccess) { self.access = access }
 
-    @discardableResult package func request(_ line: String, timeoutMs: Int = CommandConnection.defaultTimeoutMs)
-        throws(CommandFailure)
+    @discardableResult package func request(_ line: String, timeoutMs: Int = CommandConnection.defaultTimeoutMs) throws(CommandFailure)
         -> CommandConnection.Reply
     {
         do throws(CommandConnection.Failure) {
@@ -38,42 +37,31 @@ package final class ClusterClient {
     private func failure(_ error: CommandConnection.Failure) -> CommandFailure {
         switch error {
         case .unreachable(let reason):
-            let advice =
-                reason == "permission denied"
-                ? "run the command as root or as the node's user" : "start that node, or name another"
+            let advice = reason == "permission denied" ? "run the command as root or as the node's user" : "start that node, or name another"
             return CommandFailure("cannot reach the node at \(access.endpoint): \(reason); \(advice)", .unavailable)
         case .refused(.authRequired, _):
             return CommandFailure(
                 "\(access.endpoint) requires a login: give --user and --password-file, or --secret-file, or name the data directory on its machine",
                 .usage)
         case .refused(.unknownCommand, _):
-            return CommandFailure(
-                "\(access.endpoint) runs an older release; restart it on this one: ddbnode console \(access.endpoint) -e .restart"
-            )
-        case .refused(.auth, let message):
-            return CommandFailure("\(access.endpoint) rejected the login: \(message)", .usage)
+            return CommandFailure("\(access.endpoint) runs an older release; restart it on this one: ddbnode console \(access.endpoint) -e .restart")
+        case .refused(.auth, let message): return CommandFailure("\(access.endpoint) rejected the login: \(message)", .usage)
         case .refused(_, let message): return CommandFailure(message)
         }
     }
 
-    @discardableResult package func run(_ command: AdminCommand, on node: Int) throws(CommandFailure)
-        -> CommandConnection.Reply
-    {
+    @discardableResult package func run(_ command: AdminCommand, on node: Int) throws(CommandFailure) -> CommandConnection.Reply {
         try request(".on \(node) \(command.relayableLine ?? "")", timeoutMs: Self.commandTimeoutMs)
     }
 
     package func overview() throws(CommandFailure) -> ClusterOverview {
-        guard let overview = ClusterOverview(rows: try request(".cluster").rows) else {
-            throw CommandFailure("the reply to .cluster is malformed")
-        }
+        guard let overview = ClusterOverview(rows: try request(".cluster").rows) else { throw CommandFailure("the reply to .cluster is malformed") }
         return overview
     }
 
     /// Polls until `obstacle` returns nil, and shows its text meanwhile. The time limit starts again whenever that text
     /// changes.
-    package func wait(
-        for goal: String, seconds: Int, _ terminal: Terminal, obstacle: () throws(CommandFailure) -> String?
-    ) throws(CommandFailure) {
+    package func wait(for goal: String, seconds: Int, _ terminal: Terminal, obstacle: () throws(CommandFailure) -> String?) throws(CommandFailure) {
         var seen: Set<String> = []
         var changed: ContinuousClock.Instant = .now
         while let text = try obstacle() {
@@ -94,17 +82,14 @@ package final class ClusterClient {
         guard !node.isWorking else { return nil }
         guard node.state == .takingSnapshot else {
             // The text must not change while nothing improves, and a growing lag is no improvement.
-            guard node.state?.isReplicating == true, node.isServing else {
-                return "node \(id) \(node.problem ?? "is starting")"
-            }
+            guard node.state?.isReplicating == true, node.isServing else { return "node \(id) \(node.problem ?? "is starting")" }
             return "node \(id) has applied \(node.applied?.sequence ?? 0) transactions, and is catching up"
         }
         guard let bytes = (try? run(.status, on: id))?["snapshot.bytes"].flatMap({ Int($0) }), bytes > 0 else {
             return "node \(id): \(node.progress)"
         }
         guard let total = snapshotBytes, total > bytes else { return "node \(id) has received \(ByteSize.text(bytes))" }
-        return
-            "node \(id) has received \(ByteSize.text(bytes)) of about \(ByteSize.text(total)) (\(bytes * 100 / total) %)"
+        return "node \(id) has received \(ByteSize.text(bytes)) of about \(ByteSize.text(total)) (\(bytes * 100 / total) %)"
     }
 
     package func snapshotBytes(of donor: Int?) -> Int? {

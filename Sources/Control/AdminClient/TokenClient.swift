@@ -23,8 +23,7 @@ package struct TokenClient {
     package func create(lifetimeSeconds: Int, isForGateways: Bool = false) throws(CommandFailure) {
         let reply = try client.request(".token create \(lifetimeSeconds)\(isForGateways ? " gateway" : "")")
         terminal.result(
-            Self.instructions(
-                token: reply["token"] ?? "", expiry: reply["expires"] ?? "", isForGateways: isForGateways),
+            Self.instructions(token: reply["token"] ?? "", expiry: reply["expires"] ?? "", isForGateways: isForGateways),
             json: .object(reply.fields.map { ($0, .text($1)) }))
     }
 
@@ -35,9 +34,7 @@ package struct TokenClient {
         for node in cluster.members {
             do throws(CommandFailure) {
                 guard node.state != nil else { throw CommandFailure("it does not answer") }
-                rows += try client.run(.listTokens, on: node.id).rows.filter { $0.count >= 3 }.map {
-                    ["\(node.id)"] + $0
-                }
+                rows += try client.run(.listTokens, on: node.id).rows.filter { $0.count >= 3 }.map { ["\(node.id)"] + $0 }
             } catch {
                 if node.id == cluster.reportedBy { throw error }
                 terminal.warn("the tokens of node \(node.id) are unknown: \(error.message)")
@@ -50,30 +47,23 @@ package struct TokenClient {
         let rows = try allTokens()
         let tokens = rows.map { row in
             JSONValueTree.object([
-                ("node", JSONValueTree(inferredFrom: row[0])), ("id", .text(row[1])), ("state", .text(row[2])),
-                ("expires", .text(row[3])),
+                ("node", JSONValueTree(inferredFrom: row[0])), ("id", .text(row[1])), ("state", .text(row[2])), ("expires", .text(row[3])),
             ])
         }
-        terminal.result(
-            StatusScreen.table(["NODE", "ID", "STATE", "EXPIRES"], rows), json: .object([("tokens", .list(tokens))]))
+        terminal.result(StatusScreen.table(["NODE", "ID", "STATE", "EXPIRES"], rows), json: .object([("tokens", .list(tokens))]))
     }
 
     /// - Parameter acceptsUnknownID: whether to go on if neither a running gateway nor a stored token has the ID.
     package func revokeGatewayKey(id: String, acceptsUnknownID: Bool) throws(CommandFailure) {
         let cluster: ClusterOverview = try client.overview()
-        guard let master = cluster.master else {
-            throw CommandFailure("the cluster has no master, so no key can be revoked now", .unavailable)
-        }
-        if !acceptsUnknownID, !cluster.gateways.contains(where: { $0.keyID.hasPrefix(id) }),
-            try !allTokens().contains(where: { $0[1] == id })
-        {
+        guard let master = cluster.master else { throw CommandFailure("the cluster has no master, so no key can be revoked now", .unavailable) }
+        if !acceptsUnknownID, !cluster.gateways.contains(where: { $0.keyID.hasPrefix(id) }), try !allTokens().contains(where: { $0[1] == id }) {
             throw CommandFailure(
                 "no running gateway and no token has the ID \(id), and nothing was revoked; "
                     + "check it with ddbnode history, and give --force if it is right")
         }
         try client.run(.revokeGatewayKey(id: id), on: master.id)
-        terminal.result(
-            ["No gateway whose key begins with \(id) is admitted any more."], json: .object([("revoked", .text(id))]))
+        terminal.result(["No gateway whose key begins with \(id) is admitted any more."], json: .object([("revoked", .text(id))]))
     }
 
     package func revoke(id: String) throws(CommandFailure) {
@@ -81,8 +71,6 @@ package struct TokenClient {
             throw CommandFailure("no reachable node has issued that token; ddbnode token list shows the IDs")
         }
         try client.run(.revokeToken(id: id), on: issuer)
-        terminal.result(
-            ["The token \(id) is revoked. Nodes and gateways that have joined with it stay."],
-            json: .object([("revoked", .text(id))]))
+        terminal.result(["The token \(id) is revoked. Nodes and gateways that have joined with it stay."], json: .object([("revoked", .text(id))]))
     }
 }

@@ -36,8 +36,7 @@ package struct JoinGrant: Equatable, Sendable {
     package var layers: Layers?
 
     package init(
-        issuerProof: String, secret: [UInt8], master: NodeAddress, memberAddresses: [String], unixTimeMs: Int,
-        protocols: ClosedRange<Int>,
+        issuerProof: String, secret: [UInt8], master: NodeAddress, memberAddresses: [String], unixTimeMs: Int, protocols: ClosedRange<Int>,
         databaseVersion: String, settings: [String: String], databaseOptions: [String: String]
     ) {
         self.issuerProof = issuerProof
@@ -54,8 +53,7 @@ package struct JoinGrant: Equatable, Sendable {
 
     package var table: AdminTable {
         let fixed: [[String?]] = [
-            ["proof", issuerProof], ["secret", Digests.hex(secret)], ["master", "\(master)"],
-            ["members", memberAddresses.joined(separator: " ")],
+            ["proof", issuerProof], ["secret", Digests.hex(secret)], ["master", "\(master)"], ["members", memberAddresses.joined(separator: " ")],
             ["time_ms", "\(unixTimeMs)"], ["version", version], ["protocol.oldest", "\(protocols.lowerBound)"],
             ["protocol.newest", "\(protocols.upperBound)"], ["database.version", databaseVersion],
         ]
@@ -75,15 +73,11 @@ package struct JoinGrant: Equatable, Sendable {
     package init?(rows: [[String?]]) {
         let values = Dictionary(rows.filter { $0.count == 2 }.map { ($0[0] ?? "", $0[1] ?? "") }) { first, _ in first }
         func group(_ prefix: String) -> [String: String] {
-            Dictionary(
-                values.filter { $0.key.hasPrefix(prefix) }.map { (String($0.key.dropFirst(prefix.count)), $0.value) }
-            ) { first, _ in first }
+            Dictionary(values.filter { $0.key.hasPrefix(prefix) }.map { (String($0.key.dropFirst(prefix.count)), $0.value) }) { first, _ in first }
         }
         guard let proof = values["proof"], let digits = values["secret"].map(Array.init), digits.count % 2 == 0,
-            let master = values["master"].flatMap({ NodeAddress($0) }),
-            let time = values["time_ms"].flatMap({ Int($0) }), time >= 0,
-            let oldest = values["protocol.oldest"].flatMap({ Int($0) }),
-            let newest = values["protocol.newest"].flatMap({ Int($0) }), oldest <= newest
+            let master = values["master"].flatMap({ NodeAddress($0) }), let time = values["time_ms"].flatMap({ Int($0) }), time >= 0,
+            let oldest = values["protocol.oldest"].flatMap({ Int($0) }), let newest = values["protocol.newest"].flatMap({ Int($0) }), oldest <= newest
         else { return nil }
         secret = stride(from: 0, to: digits.count, by: 2).compactMap { UInt8(String(digits[$0...$0 + 1]), radix: 16) }
         issuerProof = proof
@@ -95,9 +89,7 @@ package struct JoinGrant: Equatable, Sendable {
         databaseVersion = values["database.version"] ?? "-"
         settings = group("setting.")
         databaseOptions = group("option.")
-        layers = values["configuration"].map {
-            Layers(cluster: $0, settings: group("own.setting."), options: group("own.option."))
-        }
+        layers = values["configuration"].map { Layers(cluster: $0, settings: group("own.setting."), options: group("own.option.")) }
         files = group("file.").compactMapValues { Digests.decodedBase64($0) }
     }
 }

@@ -23,8 +23,7 @@ package struct OperationPlan: Equatable, Sendable {
 
         package var sentence: String {
             switch self {
-            case .switchover(let from, let to):
-                "Make node \(to) the master instead of node \(from). Writes wait briefly, and none is lost."
+            case .switchover(let from, let to): "Make node \(to) the master instead of node \(from). Writes wait briefly, and none is lost."
             case .promote(let id, _, isSiteLost: true): "Make node \(id) the master by force, irreversibly."
             case .promote(let id, let force, _): "Make node \(id) the master\(force ? " by force" : "")."
             case .setVote(let id, let votes): votes ? "Give node \(id) a vote." : "Take the vote from node \(id)."
@@ -56,9 +55,7 @@ package struct OperationPlan: Equatable, Sendable {
         }
     }
 
-    package struct Refusal: Error, Equatable {
-        package let reason: String
-    }
+    package struct Refusal: Error, Equatable { package let reason: String }
 
     package private(set) var steps: [Step] = []
     package private(set) var warnings: [String] = []
@@ -90,9 +87,8 @@ package struct OperationPlan: Equatable, Sendable {
 
     private mutating func planSwitchover(to target: Int?, _ cluster: ClusterOverview) throws(Refusal) {
         steps = [try cluster.switchover(to: target)]
-        guard case .switchover(_, let id)? = steps.first, let site = cluster.member(id)?.site,
-            let preferred = cluster.preferredSite, site != preferred,
-            cluster.members.contains(where: { $0.site == preferred && $0.votes && !$0.isWitness })
+        guard case .switchover(_, let id)? = steps.first, let site = cluster.member(id)?.site, let preferred = cluster.preferredSite,
+            site != preferred, cluster.members.contains(where: { $0.site == preferred && $0.votes && !$0.isWitness })
         else { return }
         warnings = ["Node \(id) will hand back to the preferred site \(preferred). To stay, give --site \(site)."]
     }
@@ -102,9 +98,7 @@ package struct OperationPlan: Equatable, Sendable {
         let master: ClusterOverview.Member = try cluster.requiredMaster()
         let nodes: [ClusterOverview.Member] = cluster.members.filter { $0.site == site && !$0.isWitness }
         guard !nodes.isEmpty else {
-            throw Refusal(
-                reason: "site \(site) has no node with data; the sites are \(cluster.siteNames.joined(separator: ", "))"
-            )
+            throw Refusal(reason: "site \(site) has no node with data; the sites are \(cluster.siteNames.joined(separator: ", "))")
         }
         let preference: [Step] = cluster.preferredSite.map { $0 == site ? [] : [.preferSite(site)] } ?? []
         guard master.site != site else {
@@ -112,11 +106,8 @@ package struct OperationPlan: Equatable, Sendable {
             return steps = preference
         }
         let movesVotes: Bool = !nodes.contains(where: \.votes)
-        let able: [ClusterOverview.Member] = Array(
-            nodes.filter { $0.isWorking && ($0.votes || movesVotes) }.prefix(cluster.voterCountToKeep))
-        guard let target = cluster.best(of: able) else {
-            throw Refusal(reason: "no node of site \(site) can become master now; see ddbnode status")
-        }
+        let able: [ClusterOverview.Member] = Array(nodes.filter { $0.isWorking && ($0.votes || movesVotes) }.prefix(cluster.voterCountToKeep))
+        guard let target = cluster.best(of: able) else { throw Refusal(reason: "no node of site \(site) can become master now; see ddbnode status") }
         steps = [.switchover(from: master.id, to: target.id)] + preference
         guard movesVotes else { return }
         try cluster.requireNoWitness()
@@ -128,9 +119,7 @@ package struct OperationPlan: Equatable, Sendable {
         ]
     }
 
-    private mutating func planVote(of node: ClusterOverview.Member, _ votes: Bool, _ cluster: ClusterOverview)
-        throws(Refusal)
-    {
+    private mutating func planVote(of node: ClusterOverview.Member, _ votes: Bool, _ cluster: ClusterOverview) throws(Refusal) {
         try cluster.requireNoWitness()
         guard try cluster.requiredMaster().id != node.id || votes else {
             throw Refusal(reason: "node \(node.id) is the master, which always votes; run ddbnode switchover first")
@@ -144,9 +133,7 @@ package struct OperationPlan: Equatable, Sendable {
         let stores: [ClusterOverview.Member] = cluster.members.filter { !$0.isWitness }
         let survivors: [ClusterOverview.Member] = stores.filter { $0.state != nil }
         steps = [.promote(node.id, force: true, isSiteLost: true)]
-        if survivors.count >= 3 {
-            steps += stores.filter { $0.state == nil && $0.votes }.map { .setVote($0.id, false) }
-        }
+        if survivors.count >= 3 { steps += stores.filter { $0.state == nil && $0.votes }.map { .setVote($0.id, false) } }
         steps += cluster.preferredSite.map { $0 == node.site ? [] : [.preferSite(node.site)] } ?? []
         let others: [ClusterOverview.Member] = survivors.filter { $0.id != node.id }
         let voters: [ClusterOverview.Member] = [node] + others.filter { !$0.isNonVoter } + others.filter(\.isNonVoter)
@@ -154,9 +141,7 @@ package struct OperationPlan: Equatable, Sendable {
         warnings.append("When the unreachable nodes return, they give way, and lose the writes that only they have.")
     }
 
-    private mutating func planPromotion(of node: ClusterOverview.Member, force: Bool, _ cluster: ClusterOverview)
-        throws(Refusal)
-    {
+    private mutating func planPromotion(of node: ClusterOverview.Member, force: Bool, _ cluster: ClusterOverview) throws(Refusal) {
         guard !node.isWitness else { throw Refusal(reason: "node \(node.id) is a witness, which cannot be master") }
         if let master = cluster.master {
             let advice = master.id == node.id ? "" : "; use ddbnode switchover --to \(node.id), which loses nothing"
@@ -177,42 +162,29 @@ package struct OperationPlan: Equatable, Sendable {
     private mutating func planRemoval(of node: ClusterOverview.Member, _ cluster: ClusterOverview) throws(Refusal) {
         _ = try cluster.requiredMaster()
         steps = (node.isMaster ? [try cluster.switchover(to: nil)] : []) + [.remove(node.id)]
-        if node.state != nil {
-            warnings.append(
-                "Node \(node.id) at \(node.address) still runs. It will refuse all statements; stop it afterwards.")
-        }
+        if node.state != nil { warnings.append("Node \(node.id) at \(node.address) still runs. It will refuse all statements; stop it afterwards.") }
         warnings += cluster.warnings(withoutVoteOf: node)
     }
 
     private mutating func planRebuild(of node: ClusterOverview.Member, _ cluster: ClusterOverview) throws(Refusal) {
         guard !node.isWitness else { throw Refusal(reason: "node \(node.id) is a witness, which has no database") }
         guard try cluster.requiredMaster().id != node.id else {
-            throw Refusal(
-                reason:
-                    "node \(node.id) is the master, from which the others are rebuilt; name a slave, or run ddbnode switchover first"
-            )
+            throw Refusal(reason: "node \(node.id) is the master, from which the others are rebuilt; name a slave, or run ddbnode switchover first")
         }
         steps = [.rebuild(node.id)]
-        warnings =
-            ["Node \(node.id) serves no clients meanwhile, and needs disk space for a second copy of the data."]
-            + cluster.quorumWarnings(node)
+        warnings = ["Node \(node.id) serves no clients meanwhile, and needs disk space for a second copy of the data."] + cluster.quorumWarnings(node)
     }
 
     private mutating func planRestart(of node: ClusterOverview.Member, _ cluster: ClusterOverview) throws(Refusal) {
         let handover = node.isMaster ? try? cluster.switchover(to: nil) : nil
         steps = [handover, .restart(node.id)].compactMap(\.self)
-        warnings =
-            node.isMaster && handover == nil
-            ? ["No slave can take over, so writes stop during the restart."] : cluster.quorumWarnings(node)
+        warnings = node.isMaster && handover == nil ? ["No slave can take over, so writes stop during the restart."] : cluster.quorumWarnings(node)
     }
 
     private mutating func planRollingRestart(_ cluster: ClusterOverview) throws(Refusal) {
         let master = try cluster.requiredMaster()
         if let failed = cluster.members.first(where: { !$0.isWorking }) {
-            throw Refusal(
-                reason:
-                    "node \(failed.id) \(failed.problem ?? "is not working"); repair or remove it before a rolling restart"
-            )
+            throw Refusal(reason: "node \(failed.id) \(failed.problem ?? "is not working"); repair or remove it before a rolling restart")
         }
         try planRestart(of: master, cluster)
         steps = cluster.members.filter { !$0.isMaster }.map { .restart($0.id) } + steps
@@ -224,26 +196,19 @@ extension ClusterOverview {
 
     fileprivate func existing(_ id: Int) throws(Refusal) -> Member {
         guard let node = member(id) else {
-            throw Refusal(
-                reason:
-                    "the cluster has no node \(id); its nodes are \(members.map { "\($0.id)" }.joined(separator: ", "))"
-            )
+            throw Refusal(reason: "the cluster has no node \(id); its nodes are \(members.map { "\($0.id)" }.joined(separator: ", "))")
         }
         return node
     }
 
     fileprivate func reachable(_ id: Int) throws(Refusal) -> Member {
         let node = try existing(id)
-        guard node.state != nil else {
-            throw Refusal(reason: "node \(id) at \(node.address) does not answer; start it, or remove it")
-        }
+        guard node.state != nil else { throw Refusal(reason: "node \(id) at \(node.address) does not answer; start it, or remove it") }
         return node
     }
 
     fileprivate func requiredMaster() throws(Refusal) -> Member {
-        guard let master else {
-            throw Refusal(reason: "the cluster has no master now; see ddbnode status and ddbnode promote")
-        }
+        guard let master else { throw Refusal(reason: "the cluster has no master now; see ddbnode status and ddbnode promote") }
         return master
     }
 
@@ -267,9 +232,7 @@ extension ClusterOverview {
         let master = try requiredMaster()
         let candidates = members.filter { !$0.isMaster && !$0.isWitness && $0.votes && $0.state?.isReplicating == true }
         guard let target else {
-            guard let best = best(of: candidates) else {
-                throw Refusal(reason: "no slave can become master now; see ddbnode status")
-            }
+            guard let best = best(of: candidates) else { throw Refusal(reason: "no slave can become master now; see ddbnode status") }
             return .switchover(from: master.id, to: best.id)
         }
         let node = try reachable(target)
@@ -289,23 +252,16 @@ extension ClusterOverview {
         let copies: Int = (acks ?? .automatic).requiredCopies(voters: voters)
         let isSynchronous: Bool = requiredCopies ?? 2 > 1 || node.isWitness
         var warnings: [String] = []
-        if voters < 3 {
-            warnings.append(
-                "Fewer than three voters remain, so there is no automatic failover until another node joins.")
-        }
+        if voters < 3 { warnings.append("Fewer than three voters remain, so there is no automatic failover until another node joins.") }
         if copies == 1, isSynchronous {
-            warnings.append(
-                "Commits become asynchronous: they wait for no slave, so the loss of the master can lose acknowledged writes."
-            )
+            warnings.append("Commits become asynchronous: they wait for no slave, so the loss of the master can lose acknowledged writes.")
         }
         return warnings
     }
 
     fileprivate func quorumWarnings(_ node: Member) -> [String] {
         let voters = members.filter(\.votes)
-        guard node.isWorking, voters.count >= 3,
-            2 * voters.count(where: { $0.id != node.id && $0.isWorking }) <= voters.count
-        else { return [] }
+        guard node.isWorking, voters.count >= 3, 2 * voters.count(where: { $0.id != node.id && $0.isWorking }) <= voters.count else { return [] }
         return ["The other working nodes are not a majority, so writes may stop until node \(node.id) is back."]
     }
 }

@@ -21,8 +21,7 @@ struct TakeoverReadiness {
             backup.map {
                 finding(
                     "backup", "Node \(node) cannot make backups: \($0).",
-                    "Correct that, and run ddbnode backup enable with the master's repository, which gives every node the key and tests it."
-                )
+                    "Correct that, and run ddbnode backup enable with the master's repository, which gives every node the key and tests it.")
             },
             facts[.obstacle, "restart"].map {
                 finding(
@@ -31,14 +30,12 @@ struct TakeoverReadiness {
             },
             facts[.obstacle, "pam"].map {
                 finding(
-                    "pam",
-                    "Node \(node) refuses every PAM login, because its sandbox keeps the helper of \($0) from becoming root.",
+                    "pam", "Node \(node) refuses every PAM login, because its sandbox keeps the helper of \($0) from becoming root.",
                     "Load auth_pam_v1 instead, as the manual's Security page describes.")
             },
             facts[.obstacle, "rotation"].map { _ in
                 finding(
-                    "rotation", "Node \(node) accepts more than one secret, because a rotation has not finished.",
-                    "Run ddbnode rotate secret again.")
+                    "rotation", "Node \(node) accepts more than one secret, because a rotation has not finished.", "Run ddbnode rotate secret again.")
             },
             facts[.obstacle, "other-secret"].map {
                 finding(

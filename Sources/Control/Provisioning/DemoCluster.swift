@@ -25,15 +25,11 @@ package final class DemoCluster {
         self.terminal = terminal
     }
 
-    private func address(_ id: Int, offset: UInt16 = 0) -> NodeAddress {
-        NodeAddress(host: "127.0.0.1", port: firstPort + UInt16(id - 1) + offset)
-    }
+    private func address(_ id: Int, offset: UInt16 = 0) -> NodeAddress { NodeAddress(host: "127.0.0.1", port: firstPort + UInt16(id - 1) + offset) }
     private func logPath(_ id: Int) -> String { "\(directory)/node\(id).log" }
 
     package func run() throws(CommandFailure) {
-        for wanted in (1...3).flatMap({ id in
-            [0, MySQLSettings.portOffset, HTTPSettings.portOffset].map { address(id, offset: $0) }
-        }) {
+        for wanted in (1...3).flatMap({ id in [0, MySQLSettings.portOffset, HTTPSettings.portOffset].map { address(id, offset: $0) } }) {
             if let error = LocalNetwork.bindError(wanted) {
                 throw CommandFailure("cannot listen on \(wanted): \(error.reason); choose other ports with --port")
             }
@@ -51,8 +47,7 @@ package final class DemoCluster {
         while !isInterrupted() {
             for (id, node) in nodes where node.hasEnded {
                 terminal.say(
-                    "Node \(id) ended with exit code \(node.reap().shellCode). It starts again in \(Self.restartDelay.components.seconds) s."
-                )
+                    "Node \(id) ended with exit code \(node.reap().shellCode). It starts again in \(Self.restartDelay.components.seconds) s.")
                 nodes[id] = nil
                 endedAt[id] = .now
             }
@@ -77,9 +72,7 @@ package final class DemoCluster {
                 return try FileIO.createDirectories(keptDirectory, mode: 0o700)
             }
             directory = try FileTree.createTemporary(prefix: "ddbnode-demo")
-        } catch {
-            throw CommandFailure("the demo's directory can't be created: \(error); choose one with --data")
-        }
+        } catch { throw CommandFailure("the demo's directory can't be created: \(error); choose one with --data") }
     }
 
     private func start(_ id: Int) throws(CommandFailure) {
@@ -101,13 +94,10 @@ package final class DemoCluster {
     private func waitUntilHealthy() throws(CommandFailure) -> Bool {
         let client = ClusterClient(NodeAccess(.address(address(1))))
         let deadline = ContinuousClock.now + Self.startTimeout
-        while case let working = (try? client.overview())?.members.count(where: { $0.isWorking && $0.votes }) ?? 0,
-            working < 3
-        {
+        while case let working = (try? client.overview())?.members.count(where: { $0.isWorking && $0.votes }) ?? 0, working < 3 {
             terminal.progress("\(working) of 3 nodes are ready")
             if isInterrupted() { return false }
-            guard let failed = nodes.first(where: \.value.hasEnded)?.key ?? (ContinuousClock.now > deadline ? 1 : nil)
-            else { continue }
+            guard let failed = nodes.first(where: \.value.hasEnded)?.key ?? (ContinuousClock.now > deadline ? 1 : nil) else { continue }
             let lines: String = FileIO.lastLines(of: logPath(failed), count: 5).joined(separator: "\n")
             throw CommandFailure("the cluster did not start. The log of node \(failed) ends with:\n" + lines)
         }
@@ -118,12 +108,9 @@ package final class DemoCluster {
         let sql = (1...3).map { "\(address($0, offset: MySQLSettings.portOffset).port)" }
         let processes = (1...3).map { "node \($0) is \(nodes[$0]?.pid ?? 0)" }.joined(separator: ", ")
         terminal.say([
-            "The cluster is ready. Its nodes accept SQL on ports \(sql.joined(separator: ", ")), without a password. In another terminal, try:",
-            "",
-            "  mariadb -h 127.0.0.1 -P \(sql[0])", "  ddbnode status \(address(2))",
-            "  ddbnode switchover \(address(2))",
-            "  kill -9 <process>    (\(processes))", "",
-            "The dashboard is at http://\(address(2, offset: HTTPSettings.portOffset))/.",
+            "The cluster is ready. Its nodes accept SQL on ports \(sql.joined(separator: ", ")), without a password. In another terminal, try:", "",
+            "  mariadb -h 127.0.0.1 -P \(sql[0])", "  ddbnode status \(address(2))", "  ddbnode switchover \(address(2))",
+            "  kill -9 <process>    (\(processes))", "", "The dashboard is at http://\(address(2, offset: HTTPSettings.portOffset))/.",
             "Press Ctrl-C to stop the cluster\(keptDirectory == nil ? " and delete its data" : "").",
         ])
     }

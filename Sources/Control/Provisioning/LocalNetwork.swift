@@ -7,9 +7,7 @@ import SystemIO
 enum LocalNetwork {
     /// Returns nil if a node could listen at the address now.
     static func bindError(_ address: NodeAddress) -> SystemError? {
-        do throws(SystemError) {
-            close(try Listener.BoundSocket(host: address.host, port: address.port).descriptor)
-        } catch { return error }
+        do throws(SystemError) { close(try Listener.BoundSocket(host: address.host, port: address.port).descriptor) } catch { return error }
         return nil
     }
 
@@ -22,11 +20,7 @@ enum LocalNetwork {
         defer { freeaddrinfo(first) }
         return sequence(first: first) { $0.pointee.ai_next }.compactMap { entry in
             var text = [CChar](repeating: 0, count: 128)
-            guard
-                getnameinfo(
-                    entry.pointee.ai_addr, entry.pointee.ai_addrlen, &text, socklen_t(text.count), nil, 0,
-                    NI_NUMERICHOST) == 0
-            else {
+            guard getnameinfo(entry.pointee.ai_addr, entry.pointee.ai_addrlen, &text, socklen_t(text.count), nil, 0, NI_NUMERICHOST) == 0 else {
                 return nil
             }
             return String(decoding: text.prefix { $0 != 0 }.map(UInt8.init(bitPattern:)), as: UTF8.self)
@@ -37,8 +31,7 @@ enum LocalNetwork {
     /// others cannot reach.
     static func bindHost(for address: NodeAddress) -> String {
         let isMappedToLoopback =
-            !address.isLoopback && !address.isNumeric
-            && resolve(address.host).contains { NodeAddress(host: $0, port: 0).isLoopback }
+            !address.isLoopback && !address.isNumeric && resolve(address.host).contains { NodeAddress(host: $0, port: 0).isLoopback }
         return isMappedToLoopback ? "0.0.0.0" : address.host
     }
 }

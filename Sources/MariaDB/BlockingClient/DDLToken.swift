@@ -43,9 +43,7 @@ package struct DDLToken: Equatable, Sendable {
     }
 
     private static func endOfToken(at start: Int, in bytes: [UInt8]) -> Int {
-        func isWordByte(_ byte: UInt8) -> Bool {
-            byte == 0x5F || byte >= 0x80 || (0x30...0x39).contains(byte) || (0x61...0x7A).contains(byte | 0x20)
-        }
+        func isWordByte(_ byte: UInt8) -> Bool { byte == 0x5F || byte >= 0x80 || (0x30...0x39).contains(byte) || (0x61...0x7A).contains(byte | 0x20) }
         let quote: UInt8 = bytes[start]
         guard quote == UInt8(ascii: "'") || quote == UInt8(ascii: "`") else {
             return isWordByte(quote) ? bytes[start...].firstIndex { !isWordByte($0) } ?? bytes.count : start + 1

@@ -35,8 +35,8 @@ extension Sequence where Element: Sendable {
         for pending in running { try use(try pending.value()) }
     }
 
-    package func concurrentMap<Value: Sendable>(_ work: @escaping @Sendable (Element) throws(OperationFailure) -> Value)
-        throws(OperationFailure) -> [Value]
+    package func concurrentMap<Value: Sendable>(_ work: @escaping @Sendable (Element) throws(OperationFailure) -> Value) throws(OperationFailure)
+        -> [Value]
     {
         var values: [Value] = []
         try overlapping(8, work) { values.append($0) }

@@ -31,9 +31,7 @@ package struct ImportWorker: Sendable {
             guard let received = ImportWorkerRequest(line: line) else { continue }
             (received.request == .status ? queries : changes).async {
                 let answer: ImportAnswer
-                do throws(OperationFailure) { answer = try worker.answer(received.request) } catch {
-                    answer = .refused(error.description)
-                }
+                do throws(OperationFailure) { answer = try worker.answer(received.request) } catch { answer = .refused(error.description) }
                 write(.answered(number: received.number, answer))
             }
         }

@@ -40,9 +40,7 @@ final class ArchiveReplay {
     private var remainingSkips: ArraySlice<GTID>
     private var isSkipping: Bool = false
 
-    init(_ plan: RestorePlan, work: String, progress: @escaping (String) -> Void, launch: @escaping Launcher)
-        throws(OperationFailure)
-    {
+    init(_ plan: RestorePlan, work: String, progress: @escaping (String) -> Void, launch: @escaping Launcher) throws(OperationFailure) {
         self.plan = plan
         self.work = work
         self.progress = progress
@@ -58,9 +56,7 @@ final class ArchiveReplay {
 
     /// - Parameter reader: one that begins after the base backup.
     func run(_ reader: inout ArchiveReader) throws(OperationFailure) {
-        do throws(OperationFailure) {
-            if !plan.isComplete(at: reached) { _ = try reader.read(handle) }
-        } catch {
+        do throws(OperationFailure) { if !plan.isComplete(at: reached) { _ = try reader.read(handle) } } catch {
             // Damage after the target does not matter.
             guard error.isLostObject, plan.isComplete(at: reached) else { throw error }
         }
@@ -90,9 +86,7 @@ final class ArchiveReplay {
             try server.connect().run("SET GLOBAL gtid_slave_pos='\(gtid)'")
         case .event(let event):
             let type: EventType? = EventHeader(event)?.type
-            if type == .tableMap, event.dropFirst(Self.tableNameOffset).starts(with: Self.settingsTable) {
-                changesSettings = true
-            }
+            if type == .tableMap, event.dropFirst(Self.tableNameOffset).starts(with: Self.settingsTable) { changesSettings = true }
             if type == .query, !memoryTables.isEmpty, let query = QueryEvent(event) {
                 memoryTables.replayed(
                     try LoggedStatement(query) { sql, collation throws(OperationFailure) in
@@ -147,13 +141,10 @@ final class ArchiveReplay {
         let connection: BlockingConnection = try server.connect()
         // The server creates two relay logs, and the archive replaces the closed one. The host is never contacted,
         // because only the SQL thread starts.
-        try connection.run(
-            "CHANGE MASTER TO MASTER_HOST='archive.invalid', MASTER_USE_GTID=no", "FLUSH LOCAL RELAY LOGS")
+        try connection.run("CHANGE MASTER TO MASTER_HOST='archive.invalid', MASTER_USE_GTID=no", "FLUSH LOCAL RELAY LOGS")
         let first: String = ((try? FileIO.entryNames(in: work)) ?? []).filter { $0.hasPrefix("relay.0") }.min() ?? ""
         try relayLog.move(to: work + "/" + first)
-        try connection.run(
-            "CHANGE MASTER TO RELAY_LOG_FILE=\(Quoting.stringLiteral(first)), RELAY_LOG_POS=4", "START SLAVE SQL_THREAD"
-        )
+        try connection.run("CHANGE MASTER TO RELAY_LOG_FILE=\(Quoting.stringLiteral(first)), RELAY_LOG_POS=4", "START SLAVE SQL_THREAD")
         while try connection.textValue("SELECT MASTER_GTID_WAIT('\(reached)', 1)") != "0" {
             let applied: String = try connection.textValue("SELECT @@gtid_slave_pos")
             let done: Int = Int(clamping: GTID(applied)?.sequence ?? 0) - Int(clamping: plan.base.position.sequence)
@@ -165,8 +156,7 @@ final class ArchiveReplay {
             guard row[11] == "Yes" else {
                 // The thread may have applied more between the two queries.
                 let last: Position = Position(GTID(try connection.textValue("SELECT @@gtid_slave_pos")))
-                throw ReplayFailure(after: last, errorNumber: row[36], message: row[37])
-                    .report(in: plan.history, server, keepingLogAt: work + ".log")
+                throw ReplayFailure(after: last, errorNumber: row[36], message: row[37]).report(in: plan.history, server, keepingLogAt: work + ".log")
             }
             try requireFreeSpace(in: work)
         }
@@ -201,9 +191,7 @@ private struct RelayFile {
     /// Completes the file. Later events begin a new one.
     mutating func move(to destination: String) throws(OperationFailure) {
         try writeBuffer()
-        guard rename(path, destination) == 0 else {
-            throw OperationFailure("\(SystemError("rename to " + destination))")
-        }
+        guard rename(path, destination) == 0 else { throw OperationFailure("\(SystemError("rename to " + destination))") }
         fileBytes = 0
     }
 
@@ -214,9 +202,7 @@ private struct RelayFile {
     }
 
     private mutating func writeBuffer() throws(OperationFailure) {
-        do throws(SystemError) {
-            try FileIO.write(fileBytes == 0 ? head + buffer : buffer, toFile: path, appending: fileBytes > 0)
-        } catch {
+        do throws(SystemError) { try FileIO.write(fileBytes == 0 ? head + buffer : buffer, toFile: path, appending: fileBytes > 0) } catch {
             throw OperationFailure("the relay log cannot be written: \(error)")
         }
         fileBytes += buffer.count

@@ -20,20 +20,16 @@ struct ReplayFailure {
         let hasLog: Bool = chmod(server.logPath, 0o600) == 0 && rename(server.logPath, path) == 0
         let text: String = ServerMessageRedactor.withoutValues(message)
         let cause: String =
-            "error \(errorNumber): \(text)\(text.hasSuffix(".") ? "" : ".")"
-            + (hasLog ? " The server's whole message is in \(path)." : "")
+            "error \(errorNumber): \(text)\(text.hasSuffix(".") ? "" : ".")" + (hasLog ? " The server's whole message is in \(path)." : "")
         guard let (gtid, time, changes) = try? transaction(in: history, server) else {
             return OperationFailure("the transaction after \(after) cannot be replayed: \(cause)")
         }
         return OperationFailure(
             "the transaction \(gtid) of \(time.text) (\(changes.joined(separator: ", "))) cannot be replayed: \(cause) "
-                + "A restore ends before it with --before-gtid \(gtid), or continues without it with --skip-gtid \(gtid)"
-        )
+                + "A restore ends before it with --before-gtid \(gtid), or continues without it with --skip-gtid \(gtid)")
     }
 
-    private func transaction(in history: History, _ server: ReplayServer) throws(OperationFailure)
-        -> (gtid: GTID, time: Moment, changes: [String])?
-    {
+    private func transaction(in history: History, _ server: ReplayServer) throws(OperationFailure) -> (gtid: GTID, time: Moment, changes: [String])? {
         var reader: ArchiveReader = ArchiveReader(history, after: after)
         var start: (gtid: GTID, time: Moment)?
         var changes: [String] = []
@@ -50,14 +46,11 @@ struct ReplayFailure {
         return start.map { ($0.gtid, $0.time, changes) }
     }
 
-    private static func change(in event: UnsafeRawBufferPointer, _ server: ReplayServer) throws(OperationFailure)
-        -> String?
-    {
+    private static func change(in event: UnsafeRawBufferPointer, _ server: ReplayServer) throws(OperationFailure) -> String? {
         let type: EventType? = EventHeader(event)?.type
         if type == .tableMap { return TableMap(event).map { "rows of \($0.name.database).\($0.name.table)" } }
         guard type == .query, let query = QueryEvent(event) else { return nil }
-        return try LoggedStatement(query) { sql, collation throws(OperationFailure) in
-            try server.connect().transcoded(sql, collationID: collation)
-        }.title
+        return try LoggedStatement(query) { sql, collation throws(OperationFailure) in try server.connect().transcoded(sql, collationID: collation) }
+            .title
     }
 }

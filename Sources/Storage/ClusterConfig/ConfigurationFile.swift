@@ -24,9 +24,7 @@ package struct ConfigurationFile: Sendable {
         let path: String = directory + "/" + Self.name
         let advice: String = "delete it, and the node fetches it from the master"
         guard let text = try readStateFile(path, advice: advice) else { return ClusterConfiguration() }
-        guard let configuration = ClusterConfiguration(text: text) else {
-            throw ConfigurationFailure("\(path) is malformed; \(advice)")
-        }
+        guard let configuration = ClusterConfiguration(text: text) else { throw ConfigurationFailure("\(path) is malformed; \(advice)") }
         return configuration
     }
 
@@ -42,9 +40,7 @@ package struct ConfigurationFile: Sendable {
             let path: String = directory + "/" + name
             let old: [UInt8]? = try FileIO.readAll(path, bytesMax: TextFile.bytesMax)
             guard old != contents else { continue }
-            if let old, keyPath == \BackupSettings.keyFile {
-                try TextFile.replace("\(path).old-\(fingerprint(of: old))", withBytes: old)
-            }
+            if let old, keyPath == \BackupSettings.keyFile { try TextFile.replace("\(path).old-\(fingerprint(of: old))", withBytes: old) }
             try TextFile.replace(path, withBytes: contents)
         }
     }

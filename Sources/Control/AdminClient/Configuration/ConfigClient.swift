@@ -9,8 +9,7 @@ package struct ConfigClient {
     private typealias Row = (node: Int, setting: ConfigReport.Setting)
 
     private static let cautions: [String: String] = [
-        "pool.connectionsMax":
-            "A pool that has grown by more than 384 since a node's start needs ddbnode restart --rolling.",
+        "pool.connectionsMax": "A pool that has grown by more than 384 since a node's start needs ddbnode restart --rolling.",
         "replication.acks":
             "With less than a majority, failover is not automatic, and can lose acknowledged writes. With 0, commits are asynchronous.",
         "failover.electionTimeoutMs": "Nodes that differ in this key can cause elections, so restart them now.",
@@ -41,16 +40,14 @@ package struct ConfigClient {
 
     /// Lists the cluster's values, or only the server options among them.
     package func list(onlyOptions: Bool) {
-        let values: [(String, String)] = newest.compactMap { setting in setting.clusterValue.map { (setting.key, $0) } }
-            .filter { !onlyOptions || ClusterKeys.option(in: $0.0) != nil }
+        let values: [(String, String)] = newest.compactMap { setting in setting.clusterValue.map { (setting.key, $0) } }.filter {
+            !onlyOptions || ClusterKeys.option(in: $0.0) != nil
+        }
         let lines: [String] =
             values.isEmpty
-            ? [
-                "The cluster has no \(onlyOptions ? "server options" : "values") of its own. ddbnode config set adds one."
-            ]
+            ? ["The cluster has no \(onlyOptions ? "server options" : "values") of its own. ddbnode config set adds one."]
             : StatusScreen.table(["KEY", "VALUE"], values.map { [$0, $1] })
-        terminal.result(
-            lines, json: .object([("configuration", .object(values.map { ($0, JSONValueTree(inferredFrom: $1)) }))]))
+        terminal.result(lines, json: .object([("configuration", .object(values.map { ($0, JSONValueTree(inferredFrom: $1)) }))]))
     }
 
     /// Prints the cluster's value, else the one that all nodes have, else that of each node.
@@ -63,8 +60,8 @@ package struct ConfigClient {
         terminal.result(
             value.map { [$0] } ?? unset,
             json: .object([
-                ("key", .text(key)), ("value", JSONValueTree(inferredFrom: value)),
-                ("cluster_value", JSONValueTree(inferredFrom: clusterValue)), ("nodes", .list(found.map(json))),
+                ("key", .text(key)), ("value", JSONValueTree(inferredFrom: value)), ("cluster_value", JSONValueTree(inferredFrom: clusterValue)),
+                ("nodes", .list(found.map(json))),
             ]))
         guard value != nil else { return }
         for (node, setting) in found where setting.state != .applied {
@@ -77,19 +74,14 @@ package struct ConfigClient {
         let keys: Set<String> = Set(writer.reports.values.flatMap { $0.settings.map(\.key) })
         let found: [Row] = keys.sorted().flatMap { key -> [Row] in
             let all: [Row] = rows(of: key, in: writer.reports)
-            let isShared: Bool =
-                ClusterKeys.isSettable(key) || NodeSettings.sharedKeys.contains(key) && !ClusterKeys.isFile(key)
+            let isShared: Bool = ClusterKeys.isSettable(key) || NodeSettings.sharedKeys.contains(key) && !ClusterKeys.isFile(key)
             let differs: Bool = isShared && Set(all.map { [$0.setting.value, $0.setting.clusterValue] }).count > 1
             return differs ? all : all.filter { $0.setting.state != .applied }
         }
-        let refused: [(Int, String)] = writer.reports.sorted { $0.key < $1.key }.compactMap { id, report in
-            report.reloadError.map { (id, $0) }
-        }
+        let refused: [(Int, String)] = writer.reports.sorted { $0.key < $1.key }.compactMap { id, report in report.reloadError.map { (id, $0) } }
         let unasked: [Int] = writer.cluster.members.map(\.id).filter { writer.reports[$0] == nil }
         let notes: [String] =
-            refused.flatMap {
-                ["The last reload of node \($0) was refused:"] + $1.split(separator: "\n").map { "  " + $0 }
-            }
+            refused.flatMap { ["The last reload of node \($0) was refused:"] + $1.split(separator: "\n").map { "  " + $0 } }
             + (unasked.isEmpty ? [] : ["The configuration of \(nodeList(unasked)) could not be read."])
         let isEqual: Bool = found.isEmpty && notes.isEmpty
         terminal.result(
@@ -104,9 +96,7 @@ package struct ConfigClient {
     }
 
     private func table(_ rows: [Row]) -> [String] {
-        StatusScreen.table(
-            ["KEY", "CLUSTER", "NODE", "VALUE", "REMARK"],
-            rows.map { [$1.key, $1.clusterValue, "\($0)", $1.value, remark($1)] })
+        StatusScreen.table(["KEY", "CLUSTER", "NODE", "VALUE", "REMARK"], rows.map { [$1.key, $1.clusterValue, "\($0)", $1.value, remark($1)] })
     }
 
     private func remark(_ setting: ConfigReport.Setting) -> String {
@@ -132,12 +122,10 @@ package struct ConfigClient {
 
     private func json(_ row: Row) -> JSONValueTree {
         .object([
-            ("key", .text(row.setting.key)), ("node", .number(row.node)),
-            ("value", JSONValueTree(inferredFrom: row.setting.value)),
+            ("key", .text(row.setting.key)), ("node", .number(row.node)), ("value", JSONValueTree(inferredFrom: row.setting.value)),
             ("next_value", JSONValueTree(inferredFrom: row.setting.nextValue)),
-            ("cluster_value", JSONValueTree(inferredFrom: row.setting.clusterValue)),
-            ("origin", .text(row.setting.origin)), ("state", .text(row.setting.state.rawValue)),
-            ("reason", .text(row.setting.reason)),
+            ("cluster_value", JSONValueTree(inferredFrom: row.setting.clusterValue)), ("origin", .text(row.setting.origin)),
+            ("state", .text(row.setting.state.rawValue)), ("reason", .text(row.setting.reason)),
         ])
     }
 
@@ -167,23 +155,15 @@ package struct ConfigClient {
                 }
             }
         }
-        if !pending.isEmpty {
-            lines.append("A restart is needed on \(nodeList(Array(pending))); run ddbnode restart --rolling.")
-        }
+        if !pending.isEmpty { lines.append("A restart is needed on \(nodeList(Array(pending))); run ddbnode restart --rolling.") }
         lines += changes.keys.sorted().compactMap { Self.cautions[$0] }
-        if !writer.absentNodes.isEmpty {
-            lines.append("The change reaches \(nodeList(writer.absentNodes)) at the next contact with the master.")
-        }
+        if !writer.absentNodes.isEmpty { lines.append("The change reaches \(nodeList(writer.absentNodes)) at the next contact with the master.") }
         let voters: Int = writer.cluster.members.count { $0.votes && !$0.isWitness && $0.state != nil }
-        if case .slaves(let count)? = (changes["replication.acks"] ?? nil).flatMap({ CommitAcks(word: $0) }),
-            count >= voters
-        {
-            terminal.warn(
-                "writes stop until \(count) slaves that vote are back; lower replication.acks to let them continue")
+        if case .slaves(let count)? = (changes["replication.acks"] ?? nil).flatMap({ CommitAcks(word: $0) }), count >= voters {
+            terminal.warn("writes stop until \(count) slaves that vote are back; lower replication.acks to let them continue")
         }
         if let site = changes[ClusterKeys.preferredSite] ?? nil, !writer.cluster.siteNames.contains(site) {
-            terminal.warn(
-                "no node is in site \(site); the sites are \(writer.cluster.siteNames.joined(separator: ", "))")
+            terminal.warn("no node is in site \(site); the sites are \(writer.cluster.siteNames.joined(separator: ", "))")
         }
         terminal.result(
             lines,

@@ -32,32 +32,27 @@ struct ConfigWriter {
         try cluster.requireCurrentRelease()
         // Any two majorities share a node, so this change gets a later version than the last one that succeeded.
         guard isQuorum(Set(reports.keys)) else {
-            throw CommandFailure(
-                "nothing was changed, because no majority of the voting nodes answers; see ddbnode status", .unavailable
-            )
+            throw CommandFailure("nothing was changed, because no majority of the voting nodes answers; see ddbnode status", .unavailable)
         }
         for (key, value) in changes where !ClusterKeys.isFile(key) {
             if let problem = ClusterKeys.formProblem(of: key, value: value) { throw CommandFailure(problem, .usage) }
         }
         let stamp: ClusterConfiguration.Stamp = ClusterConfiguration.Stamp(
-            version: (reports.values.map(\.version).max() ?? 0) + versionStep,
-            author: String(UInt32.random(in: 0 ... .max), radix: 16))
+            version: (reports.values.map(\.version).max() ?? 0) + versionStep, author: String(UInt32.random(in: 0 ... .max), radix: 16))
         return ClusterConfiguration(changes, at: stamp).text
     }
 
     /// Fewer than three voters have no other master than the one that an operator chose.
     private func isQuorum(_ nodes: Set<Int>) -> Bool {
         let voters: [Int] = cluster.members.filter(\.votes).map(\.id)
-        return 2 * voters.count(where: nodes.contains) > voters.count
-            || voters.count < 3 && cluster.master.map { nodes.contains($0.id) } == true
+        return 2 * voters.count(where: nodes.contains) > voters.count || voters.count < 3 && cluster.master.map { nodes.contains($0.id) } == true
     }
 
     /// Returns the settings that each node would have.
     @discardableResult func check(_ changes: String) throws(CommandFailure) -> [Int: ConfigReport] {
         var previews: [Int: ConfigReport] = [:]
         for id in reports.keys.sorted() {
-            do throws(CommandFailure) { previews[id] = try client.configReport(.check(changes: changes), on: id) } catch
-            {
+            do throws(CommandFailure) { previews[id] = try client.configReport(.check(changes: changes), on: id) } catch {
                 throw CommandFailure("nothing was changed, because node \(id) refuses: \(error.message)", error.code)
             }
         }
@@ -65,9 +60,7 @@ struct ConfigWriter {
     }
 
     /// Returns the settings of the nodes that have stored the change. The others fetch it from the master.
-    @discardableResult func store(_ request: ConfigRequest, _ terminal: Terminal) throws(CommandFailure)
-        -> [Int: ConfigReport]
-    {
+    @discardableResult func store(_ request: ConfigRequest, _ terminal: Terminal) throws(CommandFailure) -> [Int: ConfigReport] {
         var stored: [Int: ConfigReport] = [:]
         var failures: [String] = []
         for id in reports.keys.sorted() {
@@ -83,9 +76,7 @@ struct ConfigWriter {
         return stored
     }
 
-    @discardableResult func apply(_ changes: [String: String?], _ terminal: Terminal) throws(CommandFailure)
-        -> [Int: ConfigReport]
-    {
+    @discardableResult func apply(_ changes: [String: String?], _ terminal: Terminal) throws(CommandFailure) -> [Int: ConfigReport] {
         let text: String = try stamped(changes)
         try check(text)
         return try store(.set(changes: text), terminal)
@@ -101,23 +92,19 @@ extension ClusterClient {
     }
 }
 
-extension ClusterOverview.Member {
-    var hasClusterConfiguration: Bool { !version.isEmpty && !version.hasPrefix("0.2.") }
-}
+extension ClusterOverview.Member { var hasClusterConfiguration: Bool { !version.isEmpty && !version.hasPrefix("0.2.") } }
 
 extension ClusterOverview {
     func requireCurrentRelease() throws(CommandFailure) {
         let old: [Int] = members.filter { $0.state != nil && !$0.hasClusterConfiguration }.map(\.id)
         guard !old.isEmpty else { return }
-        throw CommandFailure(
-            "nothing was changed, because the release on \(nodeList(old)) lacks this command; finish the upgrade first")
+        throw CommandFailure("nothing was changed, because the release on \(nodeList(old)) lacks this command; finish the upgrade first")
     }
 
     func requireAllNodes(where isNeeded: (Member) -> Bool = { _ in true }) throws(CommandFailure) {
         try requireCurrentRelease()
         let absent: [Int] = members.filter { $0.state == nil && isNeeded($0) }.map(\.id)
         guard !absent.isEmpty else { return }
-        throw CommandFailure(
-            "nothing was changed, because this command needs every node; start or remove \(nodeList(absent)) first")
+        throw CommandFailure("nothing was changed, because this command needs every node; start or remove \(nodeList(absent)) first")
     }
 }

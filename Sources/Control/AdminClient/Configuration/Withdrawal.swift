@@ -23,12 +23,9 @@ struct Withdrawal {
     /// The node works. It throws if the node has had to return to the former values.
     func checkRestartedNode() throws(CommandFailure) {
         guard pendingKeys != nil else { return }
-        let failed: [ConfigReport.Setting] = try client.configReport(.get, on: id).settings.filter {
-            $0.state == .failed
-        }
+        let failed: [ConfigReport.Setting] = try client.configReport(.get, on: id).settings.filter { $0.state == .failed }
         guard let reason = failed.first?.reason else { return }
-        let outcome: String =
-            "node \(id) did not start with \(Self.list(failed)), and runs with its former configuration: \(reason)"
+        let outcome: String = "node \(id) did not start with \(Self.list(failed)), and runs with its former configuration: \(reason)"
         guard let report = try withdraw(failed, after: outcome) else {
             return terminal.warn("\(outcome); other nodes run with it, so give this one its own value in its file")
         }
@@ -48,19 +45,13 @@ struct Withdrawal {
             let writer: ConfigWriter = try ConfigWriter(client)
             let unproven: [ConfigReport.Setting] = settings.filter { setting in
                 !writer.reports.contains { node, report in
-                    node != id
-                        && report[setting.key].map {
-                            $0.state == .applied && $0.origin == SettingOrigin.cluster.rawValue
-                        } == true
+                    node != id && report[setting.key].map { $0.state == .applied && $0.origin == SettingOrigin.cluster.rawValue } == true
                 }
             }
             guard !unproven.isEmpty else { return nil }
             try writer.apply(Dictionary(uniqueKeysWithValues: unproven.map { ($0.key, $0.provenValue) }), terminal)
             return "The change \(Self.list(unproven)) is withdrawn."
-        } catch {
-            throw CommandFailure(
-                "\(outcome)\nUndo \(Self.list(settings)) with ddbnode config; that has failed now: \(error.message)")
-        }
+        } catch { throw CommandFailure("\(outcome)\nUndo \(Self.list(settings)) with ddbnode config; that has failed now: \(error.message)") }
     }
 
     private static func list(_ settings: [ConfigReport.Setting]) -> String {

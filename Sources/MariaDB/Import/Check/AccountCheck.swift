@@ -14,19 +14,15 @@ struct AccountCheck {
         for account in accounts {
             guard account.isPublic || !existing.contains(account.quotedName) else {
                 findings.add(
-                    .warning, "account",
-                    "The account \(account.quotedName) is left out, because the cluster has one of that name.",
+                    .warning, "account", "The account \(account.quotedName) is left out, because the cluster has one of that name.",
                     "Rename one of them if both are needed.", naming: account.plainName)
                 continue
             }
             findings.add(account.losses)
             for grant in account.grants where source.versionNumber / 100 != target.versionNumber / 100 {
-                guard let error = try target.syntaxError(in: Array(grant.grantSQL(to: account.quotedName).utf8)) else {
-                    continue
-                }
+                guard let error = try target.syntaxError(in: Array(grant.grantSQL(to: account.quotedName).utf8)) else { continue }
                 findings.add(
-                    .obstacle, "privilege",
-                    "The account \(account.quotedName) has a privilege that the cluster lacks: \(error).",
+                    .obstacle, "privilege", "The account \(account.quotedName) has a privilege that the cluster lacks: \(error).",
                     "Revoke it, or install the source's MariaDB series on the nodes.")
             }
         }
@@ -46,16 +42,13 @@ struct AccountCheck {
     }
 
     private func checkPlugins(_ accounts: [Account]) throws(OperationFailure) {
-        let sql =
-            "SELECT PLUGIN_NAME, PLUGIN_LIBRARY FROM information_schema.PLUGINS WHERE PLUGIN_STATUS = 'ACTIVE' AND PLUGIN_LIBRARY IS NOT NULL"
+        let sql = "SELECT PLUGIN_NAME, PLUGIN_LIBRARY FROM information_schema.PLUGINS WHERE PLUGIN_STATUS = 'ACTIVE' AND PLUGIN_LIBRARY IS NOT NULL"
         let present = try target.textDictionary(sql)
-        for (plugin, library) in try source.textDictionary(sql).sorted(by: <)
-        where present[plugin] == nil && !library.hasPrefix("provider_") {
+        for (plugin, library) in try source.textDictionary(sql).sorted(by: <) where present[plugin] == nil && !library.hasPrefix("provider_") {
             findings.add(
                 accounts.contains { $0.plugin == plugin } ? .obstacle : .warning, "plugin",
                 "The source has the plugin \(plugin), and the cluster has not.",
-                "Add \"plugin_load_add\": \"\(library)\" to database.options on all nodes, then run ddbnode restart --rolling."
-            )
+                "Add \"plugin_load_add\": \"\(library)\" to database.options on all nodes, then run ddbnode restart --rolling.")
         }
     }
 
@@ -68,8 +61,7 @@ struct AccountCheck {
             """)
         for user in connected {
             findings.add(
-                .warning, "privileged-writer",
-                "The user \(user) is connected, and can write while the source is read-only.",
+                .warning, "privileged-writer", "The user \(user) is connected, and can write while the source is read-only.",
                 "Stop that client before the cutover, or revoke READ_ONLY ADMIN from it and make it reconnect.")
         }
     }
@@ -80,14 +72,12 @@ struct AccountCheck {
         let reserved = try Account.list(on: source).filter(\.isReserved)
         let missing = Set(reserved.map(name)).subtracting(try Account.list(on: target).map(name))
         let queries = [
-            ("trigger", "TRIGGER_SCHEMA", "TRIGGER_NAME", "TRIGGERS", "TRUE"),
-            ("event", "EVENT_SCHEMA", "EVENT_NAME", "EVENTS", "TRUE"),
+            ("trigger", "TRIGGER_SCHEMA", "TRIGGER_NAME", "TRIGGERS", "TRUE"), ("event", "EVENT_SCHEMA", "EVENT_NAME", "EVENTS", "TRUE"),
             ("routine", "ROUTINE_SCHEMA", "ROUTINE_NAME", "ROUTINES", "SECURITY_TYPE = 'DEFINER'"),
             ("view", "TABLE_SCHEMA", "TABLE_NAME", "VIEWS", "SECURITY_TYPE = 'DEFINER'"),
         ]
         for (kind, database, object, view, condition) in queries {
-            let sql =
-                "SELECT \(database), \(object), DEFINER FROM information_schema.\(view) WHERE \(Table.isImported(database)) AND \(condition)"
+            let sql = "SELECT \(database), \(object), DEFINER FROM information_schema.\(view) WHERE \(Table.isImported(database)) AND \(condition)"
             for row in try source.textRows(sql) where missing.contains(row[2]) {
                 findings.add(
                     .obstacle, "definer",

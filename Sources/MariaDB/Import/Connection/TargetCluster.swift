@@ -29,9 +29,7 @@ struct TargetCluster: Sendable {
     var key: [UInt8] { Array(settings.key.utf8) }
 
     /// - Parameter slot: nil for a connection that only reads.
-    func connect(_ slot: Slot?) throws(OperationFailure) -> BlockingConnection {
-        try connect(slot, user: settings.user, password: settings.password)
-    }
+    func connect(_ slot: Slot?) throws(OperationFailure) -> BlockingConnection { try connect(slot, user: settings.user, password: settings.password) }
 
     /// Returns the variables that a client's new session gets. The node sets some of them itself.
     func sessionVariables() throws(OperationFailure) -> [String: String] {
@@ -39,9 +37,7 @@ struct TargetCluster: Sendable {
             let node: CommandConnection = try .open(NodeAccess(.dataDirectory(settings.dataDirectory)))
             let rows: [[String?]] = try node.request("SHOW SESSION VARIABLES").rows
             return Dictionary(rows.map { ($0[0] ?? "", $0[1] ?? "") }) { first, _ in first }
-        } catch {
-            throw .transient("the master does not tell a session's settings: \(error.reason)")
-        }
+        } catch { throw .transient("the master does not tell a session's settings: \(error.reason)") }
     }
 
     /// Only a role's administrator can grant it, and the node's own accounts must not change. Account statements
@@ -61,8 +57,7 @@ struct TargetCluster: Sendable {
     }
 
     private func connect(_ slot: Slot?, user: String, password: String) throws(OperationFailure) -> BlockingConnection {
-        let connection = try BlockingConnection.forLoading(
-            socket: settings.socket, name: "the cluster's database", user: user, password: password)
+        let connection = try BlockingConnection.forLoading(socket: settings.socket, name: "the cluster's database", user: user, password: password)
         if let slot { try Self.lock(slot.number, on: connection) }
         return connection
     }

@@ -35,10 +35,7 @@ final class Comparison {
     var otherDifferences: [ImportDifference] = []
 
     /// - Parameter accepted: the names of the differences that the operator takes.
-    init(
-        _ cluster: TargetCluster, _ record: ImportRecord, _ progress: ImportProgress, _ follower: BinlogFollower?,
-        accepted: [String]
-    )
+    init(_ cluster: TargetCluster, _ record: ImportRecord, _ progress: ImportProgress, _ follower: BinlogFollower?, accepted: [String])
         throws(OperationFailure)
     {
         self.cluster = cluster
@@ -52,26 +49,22 @@ final class Comparison {
     }
 
     var all: [ImportDifference] {
-        definitionDifferences + rowDifferences.values.joined().sorted { $0.name < $1.name } + accountDifferences
-            + settingDifferences + otherDifferences
+        definitionDifferences + rowDifferences.values.joined().sorted { $0.name < $1.name } + accountDifferences + settingDifferences
+            + otherDifferences
     }
 
     /// The differences that neither the check nor the operator has named.
     var unexpected: [ImportDifference] { all.filter { !$0.isAmong(allowed) } }
 
     func store(as id: String) throws(OperationFailure) {
-        try record.commit([
-            .comparison: id, .differences: CommandMessage.encode(unexpected.prefix(Self.storedMax).map(\.row)),
-        ])
+        try record.commit([.comparison: id, .differences: CommandMessage.encode(unexpected.prefix(Self.storedMax).map(\.row))])
     }
 
     /// Stores and throws any unexpected difference.
     func requireEquality() throws(OperationFailure) {
         guard case let found = unexpected, !found.isEmpty else { return }
         try store(as: "")
-        let names: String =
-            found.prefix(10).map(\.name).joined(separator: ", ")
-            + (found.count > 10 ? " and \(found.count - 10) more" : "")
+        let names: String = found.prefix(10).map(\.name).joined(separator: ", ") + (found.count > 10 ? " and \(found.count - 10) more" : "")
         throw OperationFailure("the two sides differ in \(names)")
     }
 
@@ -84,9 +77,7 @@ final class Comparison {
         progress.describe("comparing the settings")
         let settings: SourceSettings = try SourceSettings(source, cluster)
         // The binlog does not have SET GLOBAL.
-        if case let notes = try settings.copy(record), !notes.isEmpty {
-            try record.commit([.notes: record.notes(adding: notes)])
-        }
+        if case let notes = try settings.copy(record), !notes.isEmpty { try record.commit([.notes: record.notes(adding: notes)]) }
         settingDifferences = try settings.differing().sorted(by: <).map(settings.difference)
     }
 
@@ -108,15 +99,13 @@ final class Comparison {
         // The next update compares the definitions again.
         guard isFinal else { return definitionDifferences = [] }
         let names: String = (pendingTables ?? []).map(\.quoted).sorted().prefix(10).joined(separator: ", ")
-        throw OperationFailure(
-            "DDL on the source keeps changing \(names.isEmpty ? "its programs" : names); pause that, and try again")
+        throw OperationFailure("DDL on the source keeps changing \(names.isEmpty ? "its programs" : names); pause that, and try again")
     }
 
     private func noteFollowedDDL() {
         guard let follower else { return }
         pendingTables?.formUnion(follower.changes.tables)
-        areDefinitionsPending =
-            areDefinitionsPending || follower.changes.hasOtherDDL || !follower.changes.tables.isEmpty
+        areDefinitionsPending = areDefinitionsPending || follower.changes.hasOtherDDL || !follower.changes.tables.isEmpty
         follower.changes.tables = []
         follower.changes.hasOtherDDL = false
     }
@@ -147,8 +136,7 @@ final class Comparison {
         let rows: RowComparison = try RowComparison(image.tables, image.snapshot)
         let lockedDuration: Duration = start.duration(to: .now)
         if let follower, try !follower.follow(for: Self.catchUpLimit, until: image.snapshot.position) {
-            throw OperationFailure(
-                "the cluster did not catch up in 60 s; wait until ddbnode import status shows no lag")
+            throw OperationFailure("the cluster did not catch up in 60 s; wait until ddbnode import status shows no lag")
         }
         // DDL before the image is part of it, but it outdates an earlier round's result for its tables.
         let earlier: Set<QualifiedName> = follower?.changes.tables ?? []
@@ -160,8 +148,7 @@ final class Comparison {
         }
         areDefinitionsPending = !unreliable.isEmpty || !record[.needsCopy].isEmpty
         start = .now
-        let found: RowComparison.Outcome = try rows.run(on: cluster.connect(nil), progress) {
-            () throws(OperationFailure) in
+        let found: RowComparison.Outcome = try rows.run(on: cluster.connect(nil), progress) { () throws(OperationFailure) in
             if let follower { try follower.follow(for: .milliseconds(1)) } else { SystemThread.pause(milliseconds: 5) }
         }
         if scope == nil { rowDuration = lockedDuration + start.duration(to: .now) }
@@ -169,33 +156,21 @@ final class Comparison {
         rowDifferences = rowDifferences.filter { scope?.contains($0.key) == false }.merging(found) { $1 }
         // Unless DDL explains it, and a further round replaces it, a table that could not be read must not count as equal.
         for table in image.tables
-        where found[table.qualifiedName] == nil
-            && !definitionDifferences.contains(where: { $0.name == "\(table.qualifiedName):table" })
-        {
-            rowDifferences[table.qualifiedName] = [
-                ImportDifference("\(table.qualifiedName):rows", source: "its columns", cluster: "other columns")
-            ]
+        where found[table.qualifiedName] == nil && !definitionDifferences.contains(where: { $0.name == "\(table.qualifiedName):table" }) {
+            rowDifferences[table.qualifiedName] = [ImportDifference("\(table.qualifiedName):rows", source: "its columns", cluster: "other columns")]
         }
         // DDL that the source has logged since may be the reason for a result.
-        if found.count < image.tables.count || found.values.contains(where: { !$0.isEmpty }) {
-            _ = try follower?.catchUp(within: Self.catchUpLimit)
-        }
+        if found.count < image.tables.count || found.values.contains(where: { !$0.isEmpty }) { _ = try follower?.catchUp(within: Self.catchUpLimit) }
         for name in (pendingTables ?? []).union(follower?.changes.tables ?? []) { rowDifferences[name] = nil }
     }
 
-    private func compareDefinitions(_ image: SourceImage, skipping unreliable: Set<QualifiedName>)
-        throws(OperationFailure)
-    {
+    private func compareDefinitions(_ image: SourceImage, skipping unreliable: Set<QualifiedName>) throws(OperationFailure) {
         func isReliable(_ definition: Definition) -> Bool { !(definition.owner.map(unreliable.contains) ?? false) }
         let databases: Set<String> = Set(image.definitions.map(\.database))
         let present: [Definition] = try Definition.all(on: cluster.connect(nil)) {
-            isReliable($0)
-                && ($0.kind != .database || databases.contains($0.database)
-                    || !existing.contains("database " + $0.quotedName))
+            isReliable($0) && ($0.kind != .database || databases.contains($0.database) || !existing.contains("database " + $0.quotedName))
         }
-        let catalogs: [Catalog] = [image.definitions.filter(isReliable), present].map {
-            Catalog($0, isFromMySQL: !source.isMariaDB)
-        }
+        let catalogs: [Catalog] = [image.definitions.filter(isReliable), present].map { Catalog($0, isFromMySQL: !source.isMariaDB) }
         let losses: [Loss] = try image.losses + SourceCheck.lostObjects(from: source, to: record.connection)
         definitionDifferences = catalogs[0].differences(from: catalogs[1]) + losses.map(\.difference)
     }
@@ -212,8 +187,7 @@ final class Comparison {
                 names.contains($0.quotedName) || !existing.contains(ImportedObjects.key(of: $0))
             }
             let found: [ImportDifference] = Catalog(wanted).differences(from: Catalog(present))
-            accountDifferences =
-                found + (try wanted.flatMap(\.losses) + Account.unlistedGrants(on: source)).map(\.difference)
+            accountDifferences = found + (try wanted.flatMap(\.losses) + Account.unlistedGrants(on: source)).map(\.difference)
             guard let follower, found.contains(where: { !$0.isAmong(allowed) }) else { return }
             _ = try follower.catchUp(within: Self.catchUpLimit)
             guard follower.changes.hasAccounts else { return }

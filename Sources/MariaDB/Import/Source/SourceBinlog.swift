@@ -35,16 +35,13 @@ struct SourceBinlog {
         do throws(OperationFailure) { event = try stream.nextEvent() } catch {
             guard error.number == Self.purgedErrorNumber else { throw error }
             throw OperationFailure(
-                "the source's binlog is purged or unreadable at \(translator.position) (\(error)); run ddbnode import abort, and start again"
-            )
+                "the source's binlog is purged or unreadable at \(translator.position) (\(error)); run ddbnode import abort, and start again")
         }
         return try translator.translate(event)
     }
 
     /// - Parameter source: a connection to the server, which reads statements in other character sets.
-    static func changes(
-        on server: ImportSource, _ source: BlockingConnection, from start: SourcePosition, to end: SourcePosition
-    )
+    static func changes(on server: ImportSource, _ source: BlockingConnection, from start: SourcePosition, to end: SourcePosition)
         throws(OperationFailure) -> Changes
     {
         var changes: Changes = Changes()

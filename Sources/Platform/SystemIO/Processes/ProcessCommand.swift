@@ -23,9 +23,7 @@ package struct ProcessCommand: Sendable {
     /// The name in process lists, if it is not the program's path.
     package var title: String?
 
-    package init(
-        _ program: String, _ arguments: [String], environment: [String: String?] = [:], in directory: String = "."
-    ) {
+    package init(_ program: String, _ arguments: [String], environment: [String: String?] = [:], in directory: String = ".") {
         self.program = program
         self.arguments = arguments
         self.environment = environment
@@ -48,9 +46,7 @@ package struct ProcessCommand: Sendable {
         var next: UnsafeMutablePointer<UnsafeMutablePointer<CChar>?> = environ
         while let entry = next.pointee {
             let name: String = String(String(cString: entry).unicodeScalars.prefix { $0 != "=" })
-            if changes[name] == nil {
-                entries.append(Array(UnsafeBufferPointer(start: entry, count: strlen(entry) + 1)))
-            }
+            if changes[name] == nil { entries.append(Array(UnsafeBufferPointer(start: entry, count: strlen(entry) + 1))) }
             next += 1
         }
         return entries
@@ -65,9 +61,7 @@ package struct ProcessCommand: Sendable {
                 lines.append(String(decoding: line.prefix(Self.outputLineBytesMax), as: UTF8.self))
             }
             return Output(code: exit?.shellCode ?? 124, text: lines.joined(separator: "\n"))
-        } catch {
-            return Output(code: 127, text: "\(error)")
-        }
+        } catch { return Output(code: 127, text: "\(error)") }
     }
 
     /// Passes each line of standard output and error to `receive`. Returns nil if the timeout ended the command.

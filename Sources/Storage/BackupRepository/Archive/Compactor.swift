@@ -20,9 +20,7 @@ struct Compactor {
             let isSmall: Bool = segment.partCount == 1 && segment.bytes <= smallBytesMax
             if let first = run.first, let last = run.last {
                 let continues: Bool = (first.first...last.last.sequence + 1).contains(segment.first)
-                if !isSmall || !continues || segment.environment != first.environment
-                    || bytes + segment.bytes > runBytesMax
-                {
+                if !isSmall || !continues || segment.environment != first.environment || bytes + segment.bytes > runBytesMax {
                     runs.append(run)
                     run = []
                 }
@@ -43,8 +41,7 @@ struct Compactor {
             var isLast: Bool = false
             while !isLast {
                 let page: (names: [String], isLast: Bool) = try history.repository.page(
-                    of: history.path(Segment.directory(ofLevel: level)),
-                    after: Segment.listingStart(after: progress[level] ?? 0))
+                    of: history.path(Segment.directory(ofLevel: level)), after: Segment.listingStart(after: progress[level] ?? 0))
                 let runs: [[Segment]] = Self.closedRuns(of: page.names.compactMap { Segment(name: $0, level: level) })
                 for run in runs {
                     guard !isCancelled() else { return }
@@ -72,13 +69,10 @@ struct Compactor {
         guard run.count > 1, let first = run.first, let last = run.last else { return }
         let bytes: [UInt8] = try binlog(of: run, history)
         let merged: Segment = Segment(
-            level: level, first: first.first, last: last.last, time: run.map(\.time).max() ?? last.time,
-            completeAt: last.completeAt,
+            level: level, first: first.first, last: last.last, time: run.map(\.time).max() ?? last.time, completeAt: last.completeAt,
             bytes: bytes.count, environment: first.environment)
         try history.repository.write(history.path(merged.name), bytes[...])
-        guard try history.repository.read(history.path(merged.name)) == bytes else {
-            throw OperationFailure("the store has altered \(merged.name)")
-        }
+        guard try history.repository.read(history.path(merged.name)) == bytes else { throw OperationFailure("the store has altered \(merged.name)") }
         do throws(OperationFailure) { try history.repository.remove(run.map { history.path($0.name) }) } catch {
             // Retention deletes them once the store allows it.
             guard error.objectFault == .refused else { throw error }

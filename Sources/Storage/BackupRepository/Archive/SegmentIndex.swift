@@ -21,11 +21,8 @@ struct SegmentIndex {
     init(_ history: History) { self.history = history }
 
     /// Returns a segment that has the transaction after a sequence number, or nil if none is listed.
-    mutating func segment(after sequence: UInt64, avoiding avoided: Segment? = nil) throws(OperationFailure) -> Segment?
-    {
-        func continues(_ segment: Segment) -> Bool {
-            segment.first - 1 <= sequence && segment.last.sequence > sequence && segment != avoided
-        }
+    mutating func segment(after sequence: UInt64, avoiding avoided: Segment? = nil) throws(OperationFailure) -> Segment? {
+        func continues(_ segment: Segment) -> Bool { segment.first - 1 <= sequence && segment.last.sequence > sequence && segment != avoided }
         for level in Segment.levels.reversed() {
             try advance(level, past: sequence)
             if let segment = listings[level].segments.first(where: continues) { return segment }
@@ -38,19 +35,15 @@ struct SegmentIndex {
         listings[level].segments = listings[level].segments.drop { $0.last.sequence <= sequence }
         while listings[level].segments.isEmpty, !listings[level].isComplete {
             let start: String = max(listings[level].reached, Segment.listingStart(after: sequence))
-            let page: (names: [String], isLast: Bool) = try history.repository.page(
-                of: history.path(Segment.directory(ofLevel: level)), after: start)
+            let page: (names: [String], isLast: Bool) = try history.repository.page(of: history.path(Segment.directory(ofLevel: level)), after: start)
             listings[level] = Listing(
-                segments: page.names.compactMap { Segment(name: $0, level: level) }[...],
-                reached: page.names.last ?? start,
-                isComplete: page.isLast)
+                segments: page.names.compactMap { Segment(name: $0, level: level) }[...], reached: page.names.last ?? start, isComplete: page.isLast)
         }
     }
 
     private mutating func advanceOldSegments(past sequence: UInt64) throws(OperationFailure) {
         let current: UInt64 = (sequence + 1) / Segment.sequencesPerDirectory
-        var directories: ArraySlice<UInt64> =
-            if let oldDirectories { oldDirectories } else { try history.oldDirectories()[...] }
+        var directories: ArraySlice<UInt64> = if let oldDirectories { oldDirectories } else { try history.oldDirectories()[...] }
         let due: ArraySlice<UInt64> = directories.prefix { $0 <= current }
         directories.removeFirst(due.count)
         // A segment can reach from one directory into later ones, and a former master's can overlap it.
