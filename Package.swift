@@ -30,8 +30,7 @@ let simulated = settings + [.unsafeFlags(["-O"], .when(configuration: .debug))]
 /// The optimizer takes two thirds of a release build's time. These modules run no code per statement, row or transaction, so they go without.
 let unoptimized: Set = [
     "AdminAPI", "AdminClient", "AdminService", "ClusterConfig", "ConsistencyCheck", "DataDirectory", "JoinTokens", "Maintenance", "NodeConfig",
-    "Provisioning",
-    "TableChecksums",
+    "Provisioning", "Release030Commands", "Release030Peers", "TableChecksums",
 ]
 
 /// Release builds are optimized by the counts that `scripts/profile.sh` has recorded. A function that has changed since then goes without.
@@ -88,59 +87,57 @@ let product: [Target] = [
         "Sources/ddbnode",
         [
             "AdminAPI", "AdminClient", "ArgumentParser", "BackupRepository", "BlockingClient", "CSystem", "ClusterConfig", "ClusterModel", "Console",
-            "EventLoop",
-            "Import", "JoinTokens", "LocalDatabase", "Maintenance", "NodeConfig", "NodeLogging", "NodeRuntime", "Provisioning", "Restore", "SystemIO",
-            "TLS", "Telemetry",
+            "EventLoop", "Import", "JSONCoding", "JoinTokens", "LocalDatabase", "Maintenance", "NodeConfig", "NodeLogging", "NodeRuntime",
+            "Provisioning", "Restore", "SystemIO", "TLS", "Telemetry",
         ]),
 
     module(
         "Sources/Node/NodeRuntime",
         [
             "AdminAPI", "AdminService", "Authentication", "Backup", "BackupMachine", "CSystem", "ClusterConfig", "ClusterModel", "Consensus",
-            "ConsistencyCheck",
-            "DataDirectory", "Digests", "EventLoop", "GatewayMachine", "HTTPFrontEnd", "JoinTokens", "LocalDatabase", "Logging", "MariaDBConnector",
-            "MariaDBServer",
-            "Master", "Monitoring", "MySQLFrontEnd", "MySQLProtocol", "NodeConfig", "NodeCore", "NodeLogging", "PeerProtocol", "PeerTransport",
-            "Replication",
-            "ReplicationLog", "SessionRuntime", "Slave", "Snapshots", "StatementGate", "SystemIO", "TLS", "TableChecksums", "Telemetry",
-            "TextFrontEnd",
-            "TextProtocol",
+            "ConsistencyCheck", "DataDirectory", "Digests", "EventLoop", "GatewayMachine", "HTTPFrontEnd", "JSONCoding", "JoinTokens",
+            "LocalDatabase", "Logging", "MariaDBConnector", "MariaDBServer", "Master", "Monitoring", "MySQLFrontEnd", "MySQLProtocol", "NodeConfig",
+            "NodeCore", "NodeLogging", "PeerProtocol", "PeerTransport", "Release030Commands", "Release030Peers", "Replication", "ReplicationLog",
+            "SessionMachine", "SessionRuntime", "Slave", "Snapshots", "StatementGate", "SystemIO", "TLS", "TableChecksums", "Telemetry",
+            "TextFrontEnd", "TextProtocol",
         ], plugins: ["BuildCommit"]),
     module(
         "Sources/Node/NodeCore",
         [
             "AdminAPI", "ClusterModel", "Consensus", "DataDirectory", "Digests", "EventLoop", "LocalDatabase", "MariaDBConnector", "NodeConfig",
-            "NodeLogging", "Replication", "ReplicationLog", "StatementGate", "SystemIO", "TLS", "Telemetry",
+            "NodeLogging", "Release030Commands", "Replication", "ReplicationLog", "StatementGate", "SystemIO", "TLS", "Telemetry",
         ]),
     .plugin(name: "BuildCommit", capability: .buildTool(), path: "Sources/Node/BuildCommit"),
 
-    pure("Sources/Control/AdminAPI", ["ClusterModel"]),
+    pure("Sources/Control/AdminAPI", ["ClusterModel", "JSONCoding"]),
     module("Sources/Control/AdminService", ["AdminAPI", "Authentication", "ClusterModel", "EventLoop", "NodeCore", "NodeLogging"]),
     module(
         "Sources/Control/AdminClient",
-        ["AdminAPI", "ClusterModel", "Console", "Digests", "Maintenance", "NodeConfig", "NodeLogging", "SystemIO", "Telemetry"]),
-    pure("Sources/Control/Maintenance", ["AdminAPI", "ClusterModel", "Telemetry"]),
+        [
+            "AdminAPI", "ClusterModel", "Console", "Digests", "JSONCoding", "Maintenance", "NodeConfig", "NodeLogging", "Release030Commands",
+            "SystemIO", "Telemetry",
+        ]),
+    pure("Sources/Control/Maintenance", ["AdminAPI", "ClusterModel", "JSONCoding", "Telemetry"]),
     module("Sources/Control/JoinTokens", ["AdminAPI", "ClusterModel", "DataDirectory", "Digests"]),
     module(
         "Sources/Control/Provisioning",
         [
             "AdminAPI", "AdminClient", "BackupRepository", "BlockingClient", "ClusterConfig", "ClusterModel", "Consensus", "Console", "DataDirectory",
-            "Digests",
-            "EventLoop", "JoinTokens", "LocalDatabase", "Logging", "Maintenance", "MariaDBConnector", "MariaDBServer", "NodeConfig", "NodeLogging",
-            "Replication", "Restore", "SystemIO", "TLS", "Telemetry",
+            "Digests", "EventLoop", "JSONCoding", "JoinTokens", "LocalDatabase", "Logging", "Maintenance", "MariaDBConnector", "MariaDBServer",
+            "NodeConfig", "NodeLogging", "Release030Commands", "Replication", "Restore", "SystemIO", "TLS", "Telemetry",
         ]),
     module("Sources/Control/Console", ["CEdit", "CSystem", "ClusterModel", "EventLoop", "StatementGate", "TLS", "TextProtocol"]),
     module(
         "Sources/Control/HTTPFrontEnd",
         [
-            "AdminAPI", "AdminService", "Authentication", "ClusterModel", "EventLoop", "HTTPProtocol", "Monitoring", "NodeConfig", "NodeCore",
-            "SessionRuntime", "SystemIO", "TLS", "Telemetry",
+            "AdminAPI", "AdminService", "Authentication", "ClusterModel", "EventLoop", "HTTPProtocol", "JSONCoding", "Monitoring", "NodeConfig",
+            "NodeCore", "SessionRuntime", "SystemIO", "TLS", "Telemetry",
         ], resources: [.embedInCode("Dashboard/dashboard.html"), .embedInCode("Dashboard/dashboard.js")]),
     module(
         "Sources/Control/Monitoring",
         [
-            "ClusterModel", "Consensus", "DataDirectory", "EventLoop", "LocalDatabase", "MariaDBServer", "NodeConfig", "NodeCore", "NodeLogging",
-            "PeerProtocol", "PeerTransport", "Replication", "SessionRuntime", "SystemIO", "Telemetry",
+            "ClusterModel", "Consensus", "DataDirectory", "EventLoop", "JSONCoding", "LocalDatabase", "MariaDBServer", "NodeConfig", "NodeCore",
+            "NodeLogging", "PeerProtocol", "PeerTransport", "Replication", "SessionRuntime", "SystemIO", "Telemetry",
         ]),
     module(
         "Sources/Control/ConsistencyCheck",
@@ -149,7 +146,7 @@ let product: [Target] = [
             "NodeCore", "NodeLogging", "PeerProtocol", "PeerTransport", "Replication", "SchemaCatalog", "SystemIO", "TableChecksums", "Telemetry",
         ]),
     pure("Sources/Control/TableChecksums", ["ClusterModel", "SchemaCatalog"]),
-    pure("Sources/Control/Telemetry", ["ClusterModel", "Consensus", "TextProtocol"]),
+    pure("Sources/Control/Telemetry", ["ClusterModel", "Consensus", "JSONCoding"]),
 
     module(
         "Sources/Sessions/MySQLFrontEnd",
@@ -200,8 +197,8 @@ let product: [Target] = [
     module(
         "Sources/Cluster/PeerTransport",
         [
-            "ClusterModel", "Consensus", "DataDirectory", "Digests", "EventLoop", "NodeConfig", "NodeCore", "NodeLogging", "PeerProtocol",
-            "Replication", "SystemIO", "TLS", "Telemetry",
+            "ClusterModel", "Consensus", "DataDirectory", "Digests", "EventLoop", "JSONCoding", "NodeConfig", "NodeCore", "NodeLogging",
+            "PeerProtocol", "Release030Peers", "Replication", "SystemIO", "TLS", "Telemetry",
         ]),
     pure("Sources/Cluster/GatewayMachine", ["ClusterModel", "PeerProtocol"]),
     pure("Sources/Cluster/BackupMachine", ["ClusterModel"]),
@@ -214,7 +211,8 @@ let product: [Target] = [
             "AdminAPI", "BinlogFormat", "CSystem", "ClusterModel", "Consensus", "DataDirectory", "Digests", "EventLoop", "LocalDatabase",
             "MariaDBConnector", "MySQLProtocol", "NodeConfig", "NodeLogging", "Replication", "SchemaCatalog", "SystemIO",
         ]),
-    module("Sources/Storage/ClusterConfig", ["DataDirectory", "Digests", "NodeConfig", "SystemIO"]),
+    module(
+        "Sources/Storage/ClusterConfig", ["ClusterModel", "DataDirectory", "Digests", "JSONCoding", "NodeConfig", "Release030Commands", "SystemIO"]),
     module("Sources/Storage/DataDirectory", ["CSystem", "ClusterModel", "Consensus", "Digests", "EventLoop", "SystemIO"]),
 
     module(
@@ -226,8 +224,8 @@ let product: [Target] = [
     module(
         "Sources/MariaDB/Import",
         [
-            "AdminAPI", "BinlogFormat", "BlockingClient", "CSystem", "ClusterModel", "Console", "Digests", "ImportMachine", "LocalDatabase",
-            "NodeConfig", "SchemaCatalog", "StatementGate", "SystemIO",
+            "AdminAPI", "BinlogFormat", "BlockingClient", "CSystem", "ClusterModel", "Console", "Digests", "ImportMachine", "JSONCoding",
+            "LocalDatabase", "NodeConfig", "Release030Commands", "SchemaCatalog", "StatementGate", "SystemIO",
         ]),
     pure("Sources/MariaDB/SchemaCatalog", ["ClusterModel", "StatementGate"]),
     pure("Sources/MariaDB/ImportMachine", ["AdminAPI", "ClusterModel"]),
@@ -237,12 +235,15 @@ let product: [Target] = [
     module(
         "Sources/MariaDB/Restore",
         [
-            "AdminAPI", "BackupRepository", "BinlogFormat", "BlockingClient", "CSystem", "ClusterModel", "Digests", "LocalDatabase", "MariaDBServer",
-            "NodeConfig", "StatementGate", "SystemIO",
+            "AdminAPI", "BackupRepository", "BinlogFormat", "BlockingClient", "CSystem", "ClusterModel", "Digests", "JSONCoding", "LocalDatabase",
+            "MariaDBServer", "NodeConfig", "Release030Commands", "StatementGate", "SystemIO",
         ]),
     module(
         "Sources/Storage/BackupRepository",
-        ["AdminAPI", "BinlogFormat", "BlockingClient", "CCurl", "CZstd", "ClusterModel", "Digests", "NodeConfig", "StatementGate", "SystemIO"]),
+        [
+            "AdminAPI", "BinlogFormat", "BlockingClient", "CCurl", "CZstd", "ClusterModel", "Digests", "JSONCoding", "NodeConfig", "StatementGate",
+            "SystemIO",
+        ]),
     module(
         "Sources/Cluster/Backup",
         [
@@ -256,18 +257,23 @@ let product: [Target] = [
 
     pure("Sources/Protocols/BinlogFormat", ["ClusterModel"]),
     pure("Sources/Protocols/HTTPProtocol", []),
+    pure("Sources/Protocols/JSONCoding", []),
+    pure("Sources/Release030/Release030Commands", ["AdminAPI", "ClusterModel"]),
+    pure(
+        "Sources/Release030/Release030Peers",
+        ["AdminAPI", "ClusterModel", "Consensus", "MySQLProtocol", "PeerProtocol", "Release030Commands", "TableChecksums", "Telemetry"]),
     pure("Sources/Protocols/MySQLProtocol", ["ClusterModel"]),
     pure(
         "Sources/Protocols/PeerProtocol",
-        ["ClusterModel", "Consensus", "MySQLProtocol", "SessionMachine", "StatementGate", "TableChecksums", "Telemetry"]),
-    pure("Sources/Protocols/TextProtocol", ["AdminAPI", "ClusterModel"]),
+        ["AdminAPI", "ClusterModel", "Consensus", "MySQLProtocol", "SessionMachine", "StatementGate", "TableChecksums", "Telemetry"]),
+    pure("Sources/Protocols/TextProtocol", ["AdminAPI", "ClusterModel", "JSONCoding", "Release030Commands"]),
 
     pure("Sources/Model/ClusterModel", [], settings: simulated),
 
     module("Sources/Platform/Digests", ["COpenSSL", "CXXHash", "CZlib"]),
     module("Sources/Platform/EventLoop", ["CSystem", "HeapModule", "SystemIO"]),
-    module("Sources/Platform/NodeConfig", ["ClusterModel", "SystemIO"]),
-    module("Sources/Platform/NodeLogging", ["CSystem", "ClusterModel", "EventLoop", "Logging", "SystemIO", "TextProtocol"]),
+    module("Sources/Platform/NodeConfig", ["ClusterModel", "JSONCoding", "SystemIO"]),
+    module("Sources/Platform/NodeLogging", ["CSystem", "ClusterModel", "EventLoop", "JSONCoding", "Logging", "SystemIO", "TextProtocol"]),
     module("Sources/Platform/SystemIO", ["CSystem"]),
     module("Sources/Platform/TLS", ["COpenSSL", "Digests", "EventLoop", "NodeConfig"]),
     .target(name: "CSystem", path: "Sources/Platform/C/CSystem"),
@@ -305,7 +311,7 @@ let fuzzer: Target = program(
     "Tests/Fuzz/Fuzz",
     [
         "BinlogFormat", "ClusterModel", "Consensus", "DataDirectory", "Digests", "EventLoop", "HTTPProtocol", "MySQLProtocol", "NodeConfig",
-        "PeerProtocol", "PeerTransport", "Replication", "StatementGate", "TLS", "Telemetry", "TextProtocol",
+        "PeerProtocol", "PeerTransport", "Release030Commands", "Release030Peers", "Replication", "StatementGate", "TLS", "Telemetry", "TextProtocol",
     ], named: "fuzz")
 
 let testTargets: [Target] = [
@@ -370,32 +376,34 @@ let testTargets: [Target] = [
     tests("Tests/Unit/ArchitectureTests", ["ClusterModel", "LocalDatabase", "Telemetry"]),
     tests("Tests/Unit/Cluster/BackupMachineTests", ["BackupMachine", "ClusterModel"]),
     tests("Tests/Unit/Cluster/ConsensusTests", ["ClusterModel", "Consensus", "Simulation"]),
-    tests("Tests/Unit/Cluster/GatewayMachineTests", ["ClusterModel", "GatewayMachine", "PeerProtocol"]),
+    tests("Tests/Unit/Cluster/GatewayMachineTests", ["ClusterModel", "GatewayMachine", "JSONCoding", "PeerProtocol"]),
     tests("Tests/Unit/Cluster/ReplicationTests", ["BinlogFormat", "ClusterModel", "Replication"]),
-    tests("Tests/Unit/Control/AdminAPITests", ["AdminAPI", "ClusterModel"]),
     tests("Tests/Unit/Control/ConsoleTests", ["ClusterModel", "Console", "TextProtocol"]),
     tests("Tests/Unit/Control/MaintenanceTests", ["AdminAPI", "ClusterModel", "Maintenance", "Telemetry"]),
     tests(
         "Tests/Unit/Control/ProvisioningTests",
         ["AdminAPI", "AdminClient", "ClusterModel", "JoinTokens", "NodeConfig", "Provisioning", "SystemIO", "TextProtocol"]),
-    tests("Tests/Unit/Control/TableChecksumsTests", ["ClusterModel", "TableChecksums"]),
-    tests("Tests/Unit/Control/TelemetryTests", ["ClusterModel", "Consensus", "Telemetry"]),
+    tests("Tests/Unit/Control/TableChecksumsTests", ["ClusterModel", "JSONCoding", "Release030Peers", "TableChecksums"]),
+    tests("Tests/Unit/Control/TelemetryTests", ["ClusterModel", "Consensus", "JSONCoding", "Release030Peers", "Telemetry"]),
     tests("Tests/Unit/MariaDB/ImportMachineTests", ["AdminAPI", "ClusterModel", "ImportMachine"]),
     tests("Tests/Unit/MariaDB/ImportTests", ["AdminAPI", "BinlogFormat", "BlockingClient", "ClusterModel", "Digests", "Import"]),
     tests("Tests/Unit/MariaDB/SchemaCatalogTests", ["SchemaCatalog", "StatementGate"]),
     tests("Tests/Unit/Model/ClusterModelTests", ["ClusterModel"]),
-    tests("Tests/Unit/Platform/NodeConfigTests", ["ClusterConfig", "ClusterModel", "NodeConfig", "SystemIO"]),
+    tests("Tests/Unit/Platform/NodeConfigTests", ["ClusterConfig", "ClusterModel", "JSONCoding", "NodeConfig", "Release030Commands", "SystemIO"]),
     tests("Tests/Unit/Platform/TLSTests", ["EventLoop", "TLS"]),
     tests("Tests/Unit/Protocols/BinlogFormatTests", ["BinlogFormat", "ClusterModel"], resources: [.copy("Golden")]),
     tests("Tests/Unit/Protocols/HTTPProtocolTests", ["HTTPProtocol"]),
     tests("Tests/Unit/Protocols/MySQLProtocolTests", ["ClusterModel", "MySQLProtocol"], resources: [.copy("Golden")]),
-    tests("Tests/Unit/Protocols/PeerProtocolTests", ["ClusterModel", "MySQLProtocol", "PeerProtocol", "SessionMachine", "StatementGate"]),
+    tests(
+        "Tests/Unit/Protocols/PeerProtocolTests",
+        ["ClusterModel", "MySQLProtocol", "PeerProtocol", "SessionMachine", "StatementGate", "TextProtocol"]),
     tests("Tests/Unit/Protocols/TextProtocolTests", ["AdminAPI", "ClusterModel", "TextProtocol"]),
     tests(
         "Tests/Unit/ReleasedFormatTests",
         [
-            "ClusterConfig", "ClusterModel", "Consensus", "DataDirectory", "EventLoop", "MariaDBConnector", "NodeConfig", "PeerProtocol",
-            "PeerTransport", "Replication", "ReplicationLog", "TableChecksums", "Telemetry",
+            "AdminAPI", "ClusterConfig", "ClusterModel", "Consensus", "DataDirectory", "EventLoop", "JSONCoding", "MariaDBConnector", "NodeConfig",
+            "PeerProtocol", "PeerTransport", "Release030Commands", "Release030Peers", "Replication", "ReplicationLog", "SystemIO", "TableChecksums",
+            "Telemetry",
         ], exclude: ["Golden"]),
     tests("Tests/Unit/Sessions/MySQLFrontEndTests", ["ClusterModel", "MySQLFrontEnd", "MySQLProtocol", "TextProtocol"]),
     tests("Tests/Unit/Sessions/SessionMachineTests", ["ClusterModel", "Consensus", "MySQLProtocol", "SessionMachine", "StatementGate"]),

@@ -6,6 +6,7 @@ import BlockingClient
 import ClusterConfig
 import ClusterModel
 import Glibc
+import JSONCoding
 import NodeConfig
 import Provisioning
 import Restore
@@ -154,7 +155,7 @@ private func absolutePath(ofDirectory path: String) throws(CommandFailure) -> St
 }
 
 extension RestoredDatabase {
-    fileprivate var fields: [(String, JSONValueTree)] {
+    fileprivate var fields: [(String, JSON)] {
         [("history", .text(plan.history.id)), ("base", .text(plan.base.name)), ("position", .text("\(position)")), ("time", .text(time.text))]
     }
 }
@@ -191,7 +192,7 @@ struct BackupCommand: ParsableCommand {
             }
         }
 
-        private static func describe(_ history: History) throws -> (lines: [String], json: JSONValueTree) {
+        private static func describe(_ history: History) throws -> (lines: [String], json: JSON) {
             let bases = try history.bases()
             let drill = history.lastDrill()
             let last = bases.first.map { max($0.time, history.endTime).text }
@@ -199,7 +200,7 @@ struct BackupCommand: ParsableCommand {
             let lines = bases.map {
                 "  base backup of \($0.time.text) at \($0.position): \($0.bytes >> 20) MiB, stored in \($0.storedBytes >> 20 + 1) MiB"
             }
-            let objects: [JSONValueTree] = bases.map {
+            let objects: [JSON] = bases.map {
                 .object([
                     ("time", .text($0.time.text)), ("position", .text("\($0.position)")), ("bytes", .number($0.bytes)),
                     ("stored_bytes", .number($0.storedBytes)), ("id", .text($0.name)), ("series", .text($0.filesSeries)),

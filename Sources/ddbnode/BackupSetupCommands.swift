@@ -2,6 +2,7 @@ import AdminClient
 import ArgumentParser
 import BackupRepository
 import ClusterModel
+import JSONCoding
 import NodeConfig
 import Provisioning
 import SystemIO

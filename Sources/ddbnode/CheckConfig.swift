@@ -38,8 +38,8 @@ struct CheckConfig: ParsableCommand {
             for problem in settings.database.unsupportedOptionWarnings { printError("\(file): \(problem)") }
             throw ExitStatus.usageError
         }
-        switch settings.role == .gateway ? .accepted : DatabaseOptionCheck(settings.database) {
-        case .accepted: break
+        switch settings.role == .gateway || settings.database.options.isEmpty ? nil : DatabaseOptionCheck(settings.database) {
+        case .accepted, nil: break
         case .unchecked(let reason): printError("warning: database.options were not checked: \(reason)")
         case .rejected(let errors):
             for error in errors { printError("\(file): database.options: \(error); `mariadbd --verbose --help` lists the options and their values") }

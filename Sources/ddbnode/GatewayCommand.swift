@@ -1,6 +1,7 @@
 import AdminClient
 import ArgumentParser
 import ClusterModel
+import JSONCoding
 import JoinTokens
 import Provisioning
 import Telemetry

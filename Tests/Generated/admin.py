@@ -1,4 +1,4 @@
-"""The oracle `admin`: every admin command and cluster setting works on a fresh cluster, after a switchover and after a kill."""
+"""The oracle `admin`: every admin command and global variable works on a fresh cluster, after a switchover and after a kill."""
 
 import re
 import tempfile

@@ -120,7 +120,8 @@ class Client:
     """One session."""
 
     def __init__(self, address: Address, database: str | bytes = "", seconds: float = 120, user: str | bytes = "root", password: str = "",
-                 collation: int = UTF8MB4_GENERAL_CI) -> None:
+                 collation: int = UTF8MB4_GENERAL_CI, interactive: bool = False) -> None:
+        self.capabilities = CAPABILITIES | (1 << 10 if interactive else 0)
         self.socket = socket.socket(socket.AF_UNIX if isinstance(address, Path) else socket.AF_INET)
         self.socket.settimeout(seconds)
         self.input = self.socket.makefile("rb")
@@ -186,7 +187,7 @@ class Client:
             raise LoginError(self.error(greeting))
         rest = greeting[greeting.index(b"\0", 1) + 5:]
         self.salt = rest[:8] + rest[27:39]
-        header = struct.pack("<IIB23x", CAPABILITIES, 1 << 24, collation)
+        header = struct.pack("<IIB23x", self.capabilities, 1 << 24, collation)
         self.authenticate(header + self.credentials(user, password, database), password, self.sequence)
 
     def change_user(self, user: str | bytes, password: str, database: str | bytes, collation: int) -> None:

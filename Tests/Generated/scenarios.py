@@ -167,7 +167,7 @@ PLAIN_COMMANDS = [
     ".ping", ".role", ".status", ".nodes", ".format tsv", ".sql 8\nSELECT 1", ".reset", ".auth app secret", ".consistency linearizable",
     ".max-staleness 5000", ".outcome unused", ".digests", ".settings", ".sessions", ".events", ".cluster", ".history", ".inspect", ".import status",
     ".backup status", ".whoami", ".help", ".quit", ".verify marks", ".promote", ".acknowledge", ".config get",
-    ".rotate certificate"]
+    ".rotate certificate", '.control {"config":{"body":{"history":{}}}}']
 
 # The scenarios run in this order. Those that restart or replace something come last, because they also discard stale state.
 SCENARIOS: dict[str, Callable[[Operator], str]] = {

@@ -1,4 +1,4 @@
-"""Scenarios for cluster settings, and for the SQL statements with which an operator administers the server."""
+"""Scenarios for global variables, and for the SQL statements with which an operator administers the server."""
 
 from ScriptHarness.checks import require, wait
 

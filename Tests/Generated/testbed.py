@@ -156,14 +156,15 @@ def testbed(binary: str, settings: dict[str, Any] | None = None) -> Iterator[Tes
 
 
 @contextlib.contextmanager
-def plain_server(home: Path, server_id: int = 1000) -> Iterator[Path]:
+def plain_server(home: Path, server_id: int = 1000, options: dict[str, str] | None = None) -> Iterator[Path]:
     """Runs a stock mariadbd with a node's character set and binlog format, and yields its socket. Its log is next to the socket."""
     data, user = home / f"plain{server_id}", getpass.getuser()
     socket = data.with_suffix(".sock")
     install_database(data, "--auth-root-authentication-method=normal", f"--user={user}", "--innodb-log-file-size=16M")
     process = spawn(data.with_suffix(".log"), server_command(
         free_port(PORTS), datadir=data, socket=socket, tmpdir=home, user=user, server_id=server_id, log_bin="binlog", binlog_format="ROW",
-        log_bin_trust_function_creators=1, character_set_server="utf8mb4", collation_server="utf8mb4_general_ci", **SMALL))
+        log_bin_trust_function_creators=1,
+        **{"character_set_server": "utf8mb4", "collation_server": "utf8mb4_general_ci", **SMALL, **(options or {})}))
     try:
         wait("the plain server starts", lambda: Client(socket)).close()
         yield socket

@@ -22,11 +22,6 @@ import ReplicationLog
     }
 
     /// The master's condition at one instant.
-    struct Standing {
-        let hasQuorum: Bool
-        /// Whether every node reads format 2.
-        let mayUpgrade: Bool
-    }
 
     /// Only the archiver's queue uses the writer.
     private final class WriterBox: @unchecked Sendable { var writer: ArchiveWriter? }
@@ -38,7 +33,7 @@ import ReplicationLog
     private let context: NodeContext
     private let queue: DispatchQueue = DispatchQueue(label: "ddbnode.archive")
     private let box: WriterBox = WriterBox()
-    private let standing: @LoopActor () -> Standing
+    private let hasQuorum: @LoopActor () -> Bool
     private var report: (@LoopActor (Event) -> Void)?
     private var reader: CommittedLogReader?
     private var buffer: [UInt8] = []
@@ -58,13 +53,13 @@ import ReplicationLog
 
     init(
         _ context: NodeContext, _ access: BackupAccess, _ history: History, _ environment: ServerEnvironment,
-        standing: @escaping @LoopActor () -> Standing, report: @escaping @LoopActor (Event) -> Void
+        hasQuorum: @escaping @LoopActor () -> Bool, report: @escaping @LoopActor (Event) -> Void
     ) {
         self.context = context
         self.history = history
         checkedAt = history.endTime
         self.environment = environment
-        self.standing = standing
+        self.hasQuorum = hasQuorum
         self.report = report
         let box = box
         queue.perform { () throws(OperationFailure) in
@@ -75,7 +70,7 @@ import ReplicationLog
     }
 
     /// The current second can still get commits, and a master without a quorum may have a successor.
-    var currentMoment: Moment? { standing().hasQuorum ? Moment(seconds: Moment.now.seconds - 1) : nil }
+    var currentMoment: Moment? { hasQuorum() ? Moment(seconds: Moment.now.seconds - 1) : nil }
     var isIdle: Bool { !isWriting && goal == nil && !isFindingGoal }
 
     func covers(_ needed: ArchiveEnd) -> Bool { history.end >= needed.position && history.endTime >= needed.time }
@@ -169,9 +164,9 @@ import ReplicationLog
         let changed: ServerEnvironment? = environment == described ? nil : environment
         described = environment
         let epoch: Epoch = context.directory.state.hardState.epoch
-        queue.perform { [box, awaited, mayUpgrade = standing().mayUpgrade] () throws(OperationFailure) -> History in
+        queue.perform { [box, awaited] () throws(OperationFailure) -> History in
             guard let writer = box.writer else { throw OperationFailure("the archive is not open") }
-            if mayUpgrade { try writer.upgrade() }
+            try writer.upgrade()
             if let changed { try writer.describe(changed, from: epoch) }
             try work(writer)
             try writer.flush(currentAt: time, awaited: awaited)

@@ -90,8 +90,7 @@ struct BackupAccess: Sendable {
     ///
     /// - Parameters:
     ///   - replacing: the ID of a history that cannot be continued.
-    ///   - format: the format of a new repository.
-    func openHistory(replacing: String?, format: Repository.Format, committed: @Sendable () -> Position) throws(OperationFailure) -> History {
+    func openHistory(replacing: String?, committed: @Sendable () -> Position) throws(OperationFailure) -> History {
         let database: BlockingConnection = try connect()
         let stored: ArchiveIdentity? = try ArchiveIdentity(on: database)
         guard let newID = try? Digests.randomHex(16) else { throw OperationFailure("the system's random source is not readable") }
@@ -100,7 +99,7 @@ struct BackupAccess: Sendable {
         if identity != stored { try identity.store(on: database) }
         let known: KnownLocation = KnownLocation(location, on: database)
         let isKnown: Bool = try known.isRecorded()
-        let founder: Repository.Founder = Repository.Founder(name: settings.cluster.name, id: identity.clusterID, format: format)
+        let founder: Repository.Founder = Repository.Founder(name: settings.cluster.name, id: identity.clusterID)
         let repository: Repository = try open(for: identity, founder: isKnown ? nil : founder)
         if !isKnown { try known.record() }
         if let history = try History(repository, id: identity.history) { return history }

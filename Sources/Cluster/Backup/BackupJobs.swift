@@ -21,7 +21,7 @@ import SystemIO
         var isDone: Bool { if case .running = status { false } else { true } }
 
         /// The reply to the request that has started the job.
-        var receipt: AdminTable { AdminTable(["name", "value"], [["job", id]]) }
+        var receipt: AdminReply { .jobStarted(id: id) }
 
         func report(_ text: String) { state.withLock { if case .running = $0 { $0 = .running(progress: text) } } }
         func finish(_ result: BackupJobStatus) { state.withLock { $0 = result } }
@@ -75,7 +75,7 @@ import SystemIO
         job.report("searching the archive")
         run(job, on: searches, done: { _ in }) { () throws(OperationFailure) in
             let database: BlockingConnection = try access.connect()
-            return .done(try LogSearch(query, transcode: database.transcoded).run(current: history))
+            return .done(changes: try LogSearch(query, transcode: database.transcoded).run(current: history))
         }
     }
 
@@ -100,7 +100,7 @@ import SystemIO
                 // These batches bypass flow control, so they make way while applications are throttled.
                 if gate.isThrottling { SystemThread.pause(milliseconds: Self.throttledPauseMs) }
             }
-            return .done([RestoredTable(rowCount: count, position: "\(restored.position)", time: restored.time.text)])
+            return .done(tables: [RestoredTable(rowCount: count, position: "\(restored.position)", time: restored.time.text)])
         }
     }
 
@@ -113,7 +113,7 @@ import SystemIO
             guard let repository = try access.findRepository()?.repository else { throw OperationFailure("this node knows no repository yet") }
             let plan: RestorePlan = try RestorePlan(repository, RestorePlan.Request(.latest, history: history)) { _ in }
             _ = try Self.restore(plan, access, job: job).completeDrill()
-            return .done(encodedRecords: [])
+            return .done()
         }
     }
 }

@@ -24,10 +24,8 @@ package import Telemetry
     var nodeStatuses: [NodeStatus] { get }
     /// The master that this slave follows.
     var liveMaster: NodeID? { get }
-    /// Whether every member is known to read format 2 of the repository.
-    var allReadRepositoryFormat2: Bool { get }
-    /// Passes a request to another node. `done` receives the rows of its reply, or nil after any failure.
-    func send(_ request: BackupRequest, to node: NodeID, done: @escaping @LoopActor @Sendable ([[String?]]?) -> Void)
+    /// Passes a request to another node. `done` receives its reply, or nil after any failure.
+    func send(_ request: BackupRequest, to node: NodeID, done: @escaping @LoopActor @Sendable (AdminReply?) -> Void)
 }
 
 /// Performs the actions of a `BackupMachine`, and starts operators' jobs. It keeps the node's log until that is
@@ -178,10 +176,9 @@ package import Telemetry
     /// The master's word costs no request to the store.
     private func askMasterForEnd(_ done: @escaping @LoopActor @Sendable (ArchiveEnd?) -> Void) {
         guard let master = delegate.liveMaster else { return done(nil) }
-        delegate.send(.archiveEnd, to: master) { rows in
-            let values: [String] = rows?.first?.compactMap(\.self) ?? []
-            guard values.count == 2, let seconds = UInt32(values[1]).map(Int.init) else { return done(nil) }
-            done(ArchiveEnd(position: Position(GTID(values[0])), time: Moment(seconds: seconds)))
+        delegate.send(.archiveEnd, to: master) { reply in
+            guard case .archiveEnd(let last, let time)? = reply else { return done(nil) }
+            done(ArchiveEnd(position: Position(last), time: time))
         }
     }
 
@@ -201,9 +198,8 @@ package import Telemetry
     }
 
     private func open(_ access: BackupAccess, replacing: String?) {
-        let format: Repository.Format = delegate.allReadRepositoryFormat2 ? .second : .first
         ask { [applied = context.appliedPosition] () throws(OperationFailure) -> (History, Review) in
-            let history: History = try access.openHistory(replacing: replacing, format: format) { applied.value }
+            let history: History = try access.openHistory(replacing: replacing) { applied.value }
             return (history, try Review(history, try access.environment()))
         } then: { [self] history, review in
             // A master whose machine was reverted to a snapshot may have passed the archive's end with other transactions.
@@ -236,7 +232,7 @@ package import Telemetry
         FileIO.removeIfPresent(newHistoryMarker)
         hasArchived = true
         let archiver: Archiver = Archiver(context, access, history, review.environment) { [unowned self] in
-            Archiver.Standing(hasQuorum: delegate.backupDuty == .master, mayUpgrade: delegate.allReadRepositoryFormat2)
+            delegate.backupDuty == .master
         } report: { [self] event in
             switch event {
             case .advanced(let end): machine.archiveAdvanced(to: end)
@@ -262,7 +258,7 @@ package import Telemetry
                 machine.baseEnded(error: nil, conditions)
                 // A slave's copy can lack the operator's last writes.
                 guard let job else { return }
-                start(job, covering: Moment(seconds: .min)) { job.finish(.done([CreatedBase(position: "\(position)", history: $0.id)])) }
+                start(job, covering: Moment(seconds: .min)) { job.finish(.done(bases: [CreatedBase(position: "\(position)", history: $0.id)])) }
             }
         }
         base = (backup, job)
@@ -306,13 +302,13 @@ package import Telemetry
 
     // MARK: Commands
 
-    package func perform(_ action: BackupAction, _ message: String) throws(ReplyError) -> AdminTable {
+    package func perform(_ request: BackupRequest) throws(ReplyError) -> AdminReply {
         guard isConfigured else { throw ReplyError(.badRequest, "this node has no backups; turn them on with ddbnode backup enable") }
-        switch BackupRequest(action, message: message, parseTime: { Moment($0) }) {
-        case .status(let id): return jobs.status(of: id).table
+        switch request {
+        case .status(let id): return .job(jobs.status(of: id))
         case .archiveEnd:
             guard archive != nil, let end = machine.end else { throw ReplyError(.notReady, "this node does not archive now") }
-            return AdminTable(["position", "time"], [["\(end.position)", "\(end.checkedAt.seconds)"]])
+            return .archiveEnd(last: end.position.gtid, checkedAt: end.checkedAt)
         case .drill(let history):
             let job: BackupJobs.Job = try jobs.add()
             jobs.drill(history, access, job: job) { [self] in audit("drill", $0?.description) }
@@ -390,7 +386,7 @@ package import Telemetry
         if let reason = schedule.baseError { return job.finish(.failed("the base backup has failed: \(reason)")) }
         guard schedule.isDrillRequested else {
             if let reason = schedule.drillError { return job.finish(.failed("the drill has failed: \(reason)")) }
-            return job.finish(schedule.lastDrill == nil ? .failed(BackupJobs.lostReason) : .done(encodedRecords: []))
+            return job.finish(schedule.lastDrill == nil ? .failed(BackupJobs.lostReason) : .done())
         }
         job.report(base.map { "taking a base backup: \($0.backup.progress)" } ?? "restoring into a scratch server")
         context.loop.after(milliseconds: 100) { [self] in awaitDrill(of: history, for: job) }

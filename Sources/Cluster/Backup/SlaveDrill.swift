@@ -4,11 +4,11 @@ import EventLoop
 
 /// Lets a slave run a drill, which spares the master's disk and processors.
 @LoopActor final class SlaveDrill {
-    typealias Sender = @LoopActor (BackupRequest, NodeID, @escaping @LoopActor @Sendable ([[String?]]?) -> Void) -> Void
+    typealias Sender = @LoopActor (BackupRequest, NodeID, @escaping @LoopActor @Sendable (AdminReply?) -> Void) -> Void
 
     enum Outcome {
         case ended(error: String?)
-        /// No slave has taken the drill and stayed to its end. A slave of release 0.2.0 takes none.
+        /// No slave has taken the drill and stayed to its end.
         case noSlave
     }
 
@@ -32,8 +32,8 @@ import EventLoop
 
     func askNextSlave() {
         guard let slave = slaves.popLast() else { return done(.noSlave) }
-        send(.drill(history: history), slave) { [self] rows in
-            guard let job = rows?.first(where: { $0.first == "job" })?.last.flatMap(\.self) else { return askNextSlave() }
+        send(.drill(history: history), slave) { [self] reply in
+            guard case .jobStarted(let job)? = reply else { return askNextSlave() }
             poll(job, on: slave, unanswered: 0)
         }
     }
@@ -41,13 +41,13 @@ import EventLoop
     private func poll(_ job: String, on slave: NodeID, unanswered: Int) {
         guard unanswered < Self.unansweredPollsMax else { return askNextSlave() }
         loop.after(milliseconds: Self.pollIntervalMs) { [self] in
-            send(.status(job: job), slave) { [self] rows in
-                switch rows.map(BackupJobStatus.init(rows:)) {
-                case nil: poll(job, on: slave, unanswered: unanswered + 1)
-                case .running?: poll(job, on: slave, unanswered: 0)
-                case .failed(BackupJobs.lostReason)?: askNextSlave()
-                case .failed(let reason)?: done(.ended(error: "on node \(slave), \(reason)"))
-                case .done?: done(.ended(error: nil))
+            send(.status(job: job), slave) { [self] reply in
+                guard case .job(let status)? = reply else { return poll(job, on: slave, unanswered: unanswered + 1) }
+                switch status {
+                case .running: poll(job, on: slave, unanswered: 0)
+                case .failed(BackupJobs.lostReason): askNextSlave()
+                case .failed(let reason): done(.ended(error: "on node \(slave), \(reason)"))
+                case .done: done(.ended(error: nil))
                 }
             }
         }

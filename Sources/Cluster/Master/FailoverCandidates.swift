@@ -4,7 +4,7 @@ package import Consensus
 /// Decides which slaves could replace the master now.
 package struct FailoverCandidates {
     let master: NodeID
-    let configuration: Configuration
+    let memberSet: MemberSet
     let slaves: [SlaveSummary]
     /// The position of the epoch's marker while the master is taking over, and nil afterwards.
     var takeoverEnd: Position?
@@ -32,8 +32,8 @@ package struct FailoverCandidates {
 
     /// The applied positions of the slaves that could be elected if this master failed now.
     var electable: [NodeID: Position] {
-        let voting: [SlaveSummary] = slaves.filter { $0.hasMatchingLog && configuration.voters.contains($0.member.id) }
-        guard takeoverEnd == nil, voting.count >= configuration.majoritySize else { return [:] }
+        let voting: [SlaveSummary] = slaves.filter { $0.hasMatchingLog && memberSet.voters.contains($0.member.id) }
+        guard takeoverEnd == nil, voting.count >= memberSet.majoritySize else { return [:] }
         let able: [SlaveSummary] = voting.filter { !$0.isWitness && $0.state.isReplicating }
         return Dictionary(able.map { ($0.member.id, $0.applied) }, uniquingKeysWith: max)
     }
@@ -51,7 +51,7 @@ package struct FailoverCandidates {
     package func switchoverTarget(_ id: NodeID?) throws(ReplyError) -> Member {
         guard let id else { return try anyTarget() }
         guard id != master else { throw ReplyError(.badRequest, "node \(master) is master already") }
-        guard let found = configuration.member(id) else {
+        guard let found = memberSet.member(id) else {
             throw ReplyError(.unknownNode, "no node \(id) that could be master; .nodes lists the slaves")
         }
         guard voters.contains(where: { $0.member.id == id }) else {
@@ -72,10 +72,10 @@ package struct FailoverCandidates {
     }
 
     private var voters: [SlaveSummary] {
-        slaves.filter { $0.hasMatchingLog && configuration.member($0.member.id)?.kind == .voter }
+        slaves.filter { $0.hasMatchingLog && memberSet.member($0.member.id)?.kind == .voter }
     }
 
     private func mostUpToDate(of slaves: [SlaveSummary]) -> Member? {
-        slaves.max { $0.isBehind($1) }.flatMap { configuration.member($0.member.id) }
+        slaves.max { $0.isBehind($1) }.flatMap { memberSet.member($0.member.id) }
     }
 }

@@ -25,14 +25,14 @@ import PeerTransport
     private var delegate: any MasterDelegate { master.delegate }
 
     private var context: NodeContext { master.context }
-    private var configuration: Configuration { master.membershipDriver.configuration }
+    private var memberSet: MemberSet { master.membershipDriver.memberSet }
 
     /// The nodes that must all hold a write. Nil if there is no witness, in which case `replication.acks` sets the number.
-    package var requiredNodes: [NodeID]? { inSyncSet?.requiredNodes ?? (configuration.witness == nil ? nil : configuration.dataVoters) }
+    package var requiredNodes: [NodeID]? { inSyncSet?.requiredNodes ?? (memberSet.witness == nil ? nil : memberSet.dataVoters) }
 
     /// Whether the witness is connected, so that an unreachable node will soon leave the in-sync set and stop blocking writes.
     var canDropUnreachableNodes: Bool {
-        guard inSyncSet != nil, let witness = configuration.witness else { return false }
+        guard inSyncSet != nil, let witness = memberSet.witness else { return false }
         return master.slaves.contains { $0.member?.id == witness && $0.hasMatchingLog }
     }
 
@@ -48,33 +48,33 @@ import PeerTransport
 
     /// Starts tracking after an election. Nothing commits in the new epoch until all required nodes have `marker`, its first log entry.
     package func begin(marker: GTID) {
-        guard configuration.witness != nil else { return }
-        inSyncSet = InSyncSet(own: context.id, epoch: master.epoch, begun: Position(marker), configuration: configuration)
+        guard memberSet.witness != nil else { return }
+        inSyncSet = InSyncSet(own: context.id, epoch: master.epoch, begun: Position(marker), memberSet: memberSet)
     }
 
     /// Starts tracking when a witness joins a serving master. Earlier commits may not have waited for any node, so they must first reach
     /// the whole in-sync set.
     private func beginWhenCommitsWait() {
-        guard let witness = configuration.witness, master.statementRole == .master, master.commitGate.isGatingCommits, !isReadingPosition else {
+        guard let witness = memberSet.witness, master.statementRole == .master, master.commitGate.isGatingCommits, !isReadingPosition else {
             return
         }
         // A witness that has not stored the member list could not vote.
         guard master.membershipDriver.nodesWithCurrentList.contains(witness) else { return }
         isReadingPosition = true
-        context.database.readPositions { [weak self] result in
-            guard let self else { return }
+        context.database.readPositions { [weak self, scope = master.scope] result in
+            guard let self, !scope.hasEnded else { return }
             self.isReadingPosition = false
-            guard self.isLeading, self.inSyncSet == nil, self.configuration.witness != nil, self.master.commitGate.isGatingCommits,
+            guard self.isLeading, self.inSyncSet == nil, self.memberSet.witness != nil, self.master.commitGate.isGatingCommits,
                 let end = try? result.get().binlogEnd
             else { return }
-            self.inSyncSet = InSyncSet(own: self.context.id, epoch: self.master.epoch, begun: end, configuration: self.configuration)
+            self.inSyncSet = InSyncSet(own: self.context.id, epoch: self.master.epoch, begun: end, memberSet: self.memberSet)
             self.updateInSyncSet()
         }
     }
 
     /// Called when the member list has changed or more nodes have stored it.
     func membersChanged() {
-        guard inSyncSet != nil, configuration.witness == nil else { return }
+        guard inSyncSet != nil, memberSet.witness == nil else { return }
         inSyncSet?.witnessRemoved()
         guard inSyncSet?.canBeDropped(installedBy: master.membershipDriver.nodesWithCurrentList) ?? false else { return }
         inSyncSet = nil
@@ -123,11 +123,11 @@ import PeerTransport
 
     private func sendRecordToWitness() {
         let record: InSyncRecord? = inSyncSet?.pendingRecord ?? (mayWitnessLackRecord ? inSyncSet?.recorded : nil)
-        guard !isAwaitingWitness, let record, let witness = configuration.witness else { return }
+        guard !isAwaitingWitness, let record, let witness = memberSet.witness else { return }
         isAwaitingWitness = true
         mayWitnessLackRecord = false
-        delegate.elections.sendRequest(witness, .storeInSyncRecord(record)) { [weak self] replies in
-            guard let self else { return }
+        delegate.elections.sendRequest(witness, .storeInSyncRecord(record)) { [weak self, scope = master.scope] replies in
+            guard let self, !scope.hasEnded else { return }
             self.isAwaitingWitness = false
             if replies?.inSyncRecord != record { self.mayWitnessLackRecord = true }
             if let replies, self.isLeading { self.handleWitnessReplies(replies) }

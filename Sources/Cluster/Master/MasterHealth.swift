@@ -6,7 +6,7 @@ import NodeCore
 /// Judges the members of a master that serves and has its quorum.
 struct MasterHealth {
     let nodes: [NodeStatus]
-    let configuration: Configuration
+    let memberSet: MemberSet
     let slaves: [SlaveSummary]
     /// The master's own problem. A slave that has the same one, such as paused failover, is not reported again.
     let localProblem: String?
@@ -35,7 +35,7 @@ struct MasterHealth {
         guard slave.state.isReplicating else {
             let failure: String? = slaves.first { $0.member.id == slave.id }?.applyFailureReason
             let remedy: String = failure.map { " (\($0); its .status shows the remedy)" } ?? ""
-            let stale: String = StaleMembers(configuration: configuration, slaves: slaves).hint(for: slave.id)
+            let stale: String = StaleMembers(memberSet: memberSet, slaves: slaves).hint(for: slave.id)
             return "\(who) is \(slave.state)\(remedy)\(stale)"
         }
         return slave.lagMs.flatMap { $0 > NodeStatus.healthyLagMsMax ? "\(who) is \($0 / 1000) s behind" : nil }

@@ -51,8 +51,7 @@ import SystemIO
     private var progress: MemberProgress = MemberProgress()
     private var lagTracker = LagTracker()
     private let positionPoll: PositionPoll
-    private var heartbeatTimer: TimerID?
-    private var isStopped = false
+    let scope: RoleScope
 
     /// - Parameter replica: the replica to take over if this node was elected, or nil if the database is already a master's.
     ///
@@ -61,6 +60,7 @@ import SystemIO
         self.delegate = host
         let context = host.context
         self.epoch = epoch
+        scope = RoleScope(context.loop)
         fanout = BinlogFanout(host.context)
         throttle = WriteThrottle(context)
         revertGuard = RevertGuard(context)
@@ -79,12 +79,12 @@ import SystemIO
         }
         commitGate.onCommitPositionMoved = { [weak self] in self?.commitLimitMoved() }
         commitGate.onWatermarkMoved = { [weak self] in self?.takeover?.watermarkMoved() }
-        membershipDriver.connectedNodes = { [unowned self] in Set(slaves.filter(\.isReceiving).compactMap { $0.member?.id }) }
-        membershipDriver.isWritable = { [unowned self] in takeover == nil }
+        membershipDriver.connectedNodes = { [weak self] in Set(self?.slaves.filter(\.isReceiving).compactMap { $0.member?.id } ?? []) }
+        membershipDriver.isWritable = { [weak self] in self?.takeover == nil }
         membershipDriver.onListChanged = { [weak self] in self?.membersChanged() }
-        readIndexRounds.acknowledgedPosition = { [unowned self] in max(commitGate.commitPosition, context.appliedPosition.value) }
-        readIndexRounds.newestConfirmedRound = { [unowned self] in newestConfirmedRound }
-        readIndexRounds.sendHeartbeat = { [unowned self] in sendHeartbeats() }
+        readIndexRounds.acknowledgedPosition = { [commitGate] in max(commitGate.commitPosition, context.appliedPosition.value) }
+        readIndexRounds.newestConfirmedRound = { [weak self] in self?.newestConfirmedRound ?? 0 }
+        readIndexRounds.sendHeartbeat = { [weak self] in self?.sendHeartbeats() }
         shipping.commitListeners = { [weak self] in self?.slaves.filter { !$0.isWitness } ?? [] }
         throttle.electableSlaves = { [weak self] in context.hasAutomaticFailover ? self?.candidates.electable ?? [:] : [:] }
     }
@@ -121,7 +121,7 @@ import SystemIO
         if let counted = inSyncTracker.requiredNodes {
             commitGate.configure(voters: Set(counted), copies: counted.count, always: true)
         } else {
-            commitGate.configure(voters: Set(membershipDriver.configuration.dataVoters).union([context.id]), copies: membershipDriver.requiredCopies)
+            commitGate.configure(voters: Set(membershipDriver.memberSet.dataVoters).union([context.id]), copies: membershipDriver.requiredCopies)
         }
         // The new configuration may not need the unreachable nodes, in which case the quorum is no longer lost.
         if commitGate.isQuorumLost { checkQuorumReachable() }
@@ -271,11 +271,11 @@ import SystemIO
     }
 
     /// A higher `replication.acks` must apply before an operator is told so.
-    package func settingsReloaded() { if !isStopped { membershipDriver.reviewAcks() } }
+    package func settingsReloaded() { if !scope.hasEnded { membershipDriver.reviewAcks() } }
 
     /// Gives or takes a vote. Calls `done` when any future master will have the change.
     package func setVote(of id: NodeID, to votes: Bool, _ done: @escaping @LoopActor (ReplyError?) -> Void) throws(ReplyError) {
-        let before: Member? = membershipDriver.configuration.member(id)
+        let before: Member? = membershipDriver.memberSet.member(id)
         try membershipDriver.setVote(of: id, to: votes)
         if let before, before.kind == .voter, !votes {
             context.log.logAndAudit("a node has given up its vote", ["node": "\(id)", "address": "\(before.address)"])
@@ -302,7 +302,7 @@ import SystemIO
             delegate.elections.announceLeadership(to: member.id)
             let silentMs = EventLoop.nowMs() - (progress.lastHeardMs(of: member.id) ?? membershipDriver.beganMs)
             guard silentMs > context.settings.replication.peerTimeoutMs,
-                let successor = StaleMembers(configuration: membershipDriver.configuration, slaves: summaries).replacement(for: member)
+                let successor = StaleMembers(memberSet: membershipDriver.memberSet, slaves: summaries).replacement(for: member)
             else { continue }
             remove(member.id) { [log = context.log] result in
                 switch result {
@@ -320,12 +320,12 @@ import SystemIO
     private func scheduleHeartbeat() {
         // Send often enough that one late heartbeat does not trigger an election.
         let milliseconds = min(context.settings.replication.heartbeatMs, context.settings.failover.electionTimeoutMs / 5)
-        heartbeatTimer = context.loop.after(milliseconds: milliseconds) { [weak self] in self?.heartbeatTimerFired() }
+        scope.after(milliseconds: milliseconds) { [self] in heartbeatTimerFired() }
     }
 
     private func heartbeatTimerFired() {
         // A former leader must not send heartbeats.
-        guard !isStopped else { return }
+        guard !scope.hasEnded else { return }
         for commit in context.appliedPosition.drainSampledCommits() { lagTracker.recordMasterPosition(commit.position, nowMs: commit.atMs) }
         // Also sample the current position, because writes made directly on the database are missing from the commits above.
         lagTracker.recordMasterPosition(advertisedPosition, nowMs: EventLoop.nowMs())
@@ -343,7 +343,7 @@ import SystemIO
         membershipDriver.reviewAcks()
         reviewVotes()
         // A change of the member list that cannot be stored ends the role.
-        guard !isStopped else { return }
+        guard !scope.hasEnded else { return }
         sendHeartbeats()
         checkAbsentMembers()
         delegate.snapshots.tick()
@@ -354,7 +354,7 @@ import SystemIO
 
     private func reviewVotes() {
         for slave in slaves where slave.wantsVote == false { if let id = slave.member?.id { membershipDriver.demoteVoter(id) } }
-        for id in membershipDriver.configuration.policy.nonVoters where context.clusterConfiguration[NodeEntry.votes.key(of: id)] == "false" {
+        for id in membershipDriver.memberSet.policy.nonVoters where context.clusterConfiguration[NodeEntry.votes.key(of: id)] == "false" {
             // The slave's own file overrides the operator's command.
             if slaves.contains(where: { $0.member?.id == id && $0.wantsVote == true }) { try? membershipDriver.setVote(of: id, to: true) }
         }
@@ -371,7 +371,7 @@ import SystemIO
 
     /// The newest heartbeat that a majority, including this node, has responded to.
     private var newestConfirmedRound: UInt64 {
-        membershipDriver.configuration.newestMajorityHeartbeat(to: context.id, sent: readIndexRounds.currentRound) { voter in
+        membershipDriver.memberSet.newestMajorityHeartbeat(to: context.id, sent: readIndexRounds.currentRound) { voter in
             slaves.first { $0.member?.id == voter }?.lastAck.lastHeartbeatNumber ?? 0
         }
     }
@@ -403,7 +403,7 @@ import SystemIO
 
     /// - Parameter bytes: what the slave has received since its acknowledged position last changed, or since its link began.
     func recordShipping(to slave: SenderDriver, bytes: UInt64) {
-        guard let member = slave.member, membershipDriver.configuration.member(member.id)?.kind == .voter, !commitGate.isQuorumLost,
+        guard let member = slave.member, membershipDriver.memberSet.member(member.id)?.kind == .voter, !commitGate.isQuorumLost,
             progress.shipped(bytes, after: slave.lastAck.received, to: member.id)
         else { return }
         context.appliedPosition.recordQuorumProgress()
@@ -412,7 +412,7 @@ import SystemIO
     private func checkQuorumReachable() {
         commitGate.checkQuorumLoss(
             reachable: inSyncTracker.canDropUnreachableNodes
-                ? Set(membershipDriver.configuration.dataVoters) : Set(slaves.filter(\.hasMatchingLog).compactMap { $0.member?.id }))
+                ? Set(membershipDriver.memberSet.dataVoters) : Set(slaves.filter(\.hasMatchingLog).compactMap { $0.member?.id }))
     }
 
     /// Counts the acknowledgement of a slave whose log is known to be a prefix of this master's.
@@ -421,8 +421,8 @@ import SystemIO
         // This slave may restore the quorum. Recount now instead of refusing writes until the next heartbeat.
         if commitGate.isQuorumLost { checkQuorumReachable() }
         commitGate.recordAck(by: id, to: slave.lastAck.received)
-        guard membershipDriver.configuration.member(id)?.kind == .learner else { return shipping.pacer.recordAck(by: id, to: slave.lastAck.received) }
-        guard slave.wantsVote == true, !membershipDriver.configuration.policy.nonVoters.contains(id) else { return }
+        guard membershipDriver.memberSet.member(id)?.kind == .learner else { return shipping.pacer.recordAck(by: id, to: slave.lastAck.received) }
+        guard slave.wantsVote == true, !membershipDriver.memberSet.policy.nonVoters.contains(id) else { return }
         let verdict: CatchUpRounds.Verdict = slave.catchUpRounds.recordAck(
             received: slave.lastAck.received, committed: max(commitGate.quorumWatermark, advertisedPosition), nowMs: EventLoop.nowMs(),
             limitMs: context.settings.failover.electionTimeoutMs)
@@ -458,7 +458,7 @@ import SystemIO
 
     package var candidates: FailoverCandidates {
         FailoverCandidates(
-            master: context.id, configuration: membershipDriver.configuration, slaves: summaries,
+            master: context.id, memberSet: membershipDriver.memberSet, slaves: summaries,
             takeoverEnd: takeover.map { Position($0.epochMarker) })
     }
 
@@ -512,7 +512,7 @@ import SystemIO
     }
 
     private var acksDescription: String {
-        let voters = max(1, membershipDriver.configuration.dataVoters.count)
+        let voters = max(1, membershipDriver.memberSet.dataVoters.count)
         if inSyncTracker.requiredNodes != nil { return "all in sync: the witness knows who that is" }
         return commitGate.mustGateCommits ? "\(commitGate.requiredCopies - 1), with the master \(commitGate.requiredCopies) of \(voters) nodes" : "0"
     }
@@ -523,7 +523,7 @@ import SystemIO
         guard !commitGate.isQuorumLost else {
             return .problem("This master refuses writes: they must be on \(commitGate.requiredCopies) nodes, and too few are within reach.")
         }
-        return MasterHealth(nodes: nodes(), configuration: membershipDriver.configuration, slaves: summaries, localProblem: delegate.localProblem)
+        return MasterHealth(nodes: nodes(), memberSet: membershipDriver.memberSet, slaves: summaries, localProblem: delegate.localProblem)
             .health
     }
 
@@ -537,13 +537,11 @@ import SystemIO
     package var logEnd: Position { max(commitGate.localDurablePosition, advertisedPosition) }
 
     package func stop() {
-        isStopped = true
+        scope.end(self)
         membershipDriver.stopAdmitting()
-        context.loop.cancel(heartbeatTimer)
         positionPoll.stop()
         readIndexRounds.close()
         throttle.stop()
-        takeover?.abandon()
         commitGate.close()
         delegate.transactionIDs.stopMaintenance()
         delegate.snapshots.abortAllTransfers("the donor is no longer master")

@@ -13,7 +13,7 @@ package import SystemIO
 @LoopActor package final class MembershipDriver {
     private unowned let delegate: any MasterDelegate
     private var context: NodeContext { delegate.context }
-    private unowned let commitGate: CommitGate
+    private let commitGate: CommitGate
     /// Nil until this master has stored its own list, which includes itself. No node is admitted before that.
     private var memberChanges: MemberChanges? { didSet { notifyIfListCommitted() } }
     /// The callbacks that wait for the list to be committed.
@@ -40,8 +40,8 @@ package import SystemIO
         self.commitGate = gate
     }
 
-    package var configuration: Configuration { context.membership.configuration }
-    package var otherMembers: [Member] { configuration.members.filter { $0.id != context.id } }
+    package var memberSet: MemberSet { context.membership.memberSet }
+    package var otherMembers: [Member] { memberSet.members.filter { $0.id != context.id } }
     /// Whether this master has stored its own member list and can admit nodes.
     var hasBegun: Bool { memberChanges != nil }
     /// The nodes known to have the current list on disk.
@@ -93,9 +93,11 @@ package import SystemIO
     // MARK: Changing
 
     private var currentFacts: MemberChanges.ClusterView {
-        MemberChanges.ClusterView(
+        var facts: MemberChanges.ClusterView = MemberChanges.ClusterView(
             rules: context.electionRules, quorum: commitGate.quorumTracker, logEnd: commitGate.localDurablePosition, present: connectedNodes(),
             isServing: delegate.notReady == nil && isWritable())
+        facts.isConfigurationOnQuorum = context.isConfigurationOnQuorum()
+        return facts
     }
 
     /// Makes a membership change and stores it. If storing fails, the change is not made.
@@ -137,8 +139,8 @@ package import SystemIO
 
     /// Gives or takes a vote at an operator's request. After an error, nothing has changed.
     func setVote(of id: NodeID, to votes: Bool) throws(ReplyError) {
-        let remaining: Int = configuration.dataVoters.count { $0 != id }
-        if !votes, configuration.member(id)?.kind == .voter, context.electionRules.requiredCopies(configuration, voters: remaining) > remaining,
+        let remaining: Int = memberSet.dataVoters.count { $0 != id }
+        if !votes, memberSet.member(id)?.kind == .voter, context.electionRules.requiredCopies(memberSet, voters: remaining) > remaining,
             remaining > 0
         {
             throw ReplyError(.badRequest, "replication.acks needs the vote of node \(id), so all writes would stop; lower it first")
@@ -154,11 +156,11 @@ package import SystemIO
 
     /// Moves the member list toward this node's `replication.acks`. Call this with each heartbeat.
     func reviewAcks() {
-        let before: [CommitAcks] = configuration.policy.acks
+        let before: [CommitAcks] = memberSet.policy.acks
         guard before != [context.electionRules.ownAcks] else { return }
         try? applyChange { changes, facts throws(MembershipRefusal) in ((), try changes.reviewAcks(facts)) }
-        guard before.count > 1, configuration.policy.acks.count == 1 else { return }
-        context.log.logAndAudit("another value of replication.acks is in force", ["acks": configuration.policy.acks[0].word])
+        guard before.count > 1, memberSet.policy.acks.count == 1 else { return }
+        context.log.logAndAudit("another value of replication.acks is in force", ["acks": memberSet.policy.acks[0].word])
     }
 
     /// A failure is not final, because the node repeats its answer to the next claim.
@@ -177,15 +179,15 @@ package import SystemIO
 
     /// Promotes a learner that has caught up to a voter.
     package func promoteLearner(_ id: NodeID) {
-        guard let member = configuration.member(id), member.kind == .learner else { return }
+        guard let member = memberSet.member(id), member.kind == .learner else { return }
         do throws(Problem) {
             // Try twice, because the first call may only adjust the commit quorum and leave the node a learner.
-            for _ in 0..<2 where configuration.member(id)?.kind == .learner {
+            for _ in 0..<2 where memberSet.member(id)?.kind == .learner {
                 try applyChange { changes, facts throws(MembershipRefusal) in ((), try changes.promote(id, facts)) }
             }
             lastPromotionRefusal = nil
             context.log.logAndAudit(
-                "a node votes from now on", ["node": "\(id)", "address": "\(member.address)", "voters": "\(configuration.dataVoters.count)"])
+                "a node votes from now on", ["node": "\(id)", "address": "\(member.address)", "voters": "\(memberSet.dataVoters.count)"])
         } catch {
             // The promotion is retried at the node's next progress report.
             let why = error.explanation
@@ -196,7 +198,7 @@ package import SystemIO
 
     /// Makes a voter a learner. After a refusal, the caller tries again with the next heartbeat.
     func demoteVoter(_ id: NodeID) {
-        guard let member = configuration.member(id), member.kind == .voter else { return }
+        guard let member = memberSet.member(id), member.kind == .voter else { return }
         do throws(Problem) {
             try applyChange { changes, facts throws(MembershipRefusal) in ((), try changes.demote(id, facts)) }
             context.log.logAndAudit("a node has given up its vote", ["node": "\(id)", "address": "\(member.address)"])
@@ -238,7 +240,7 @@ package import SystemIO
     /// The number of nodes that must hold a write in a cluster without a witness.
     package var requiredCopies: Int {
         memberChanges?.requiredCopies(context.electionRules)
-            ?? context.electionRules.requiredCopies(configuration, voters: max(1, configuration.dataVoters.count))
+            ?? context.electionRules.requiredCopies(memberSet, voters: max(1, memberSet.dataVoters.count))
     }
 
     /// Records that no node can win an election under an earlier member list.
@@ -252,7 +254,7 @@ package import SystemIO
 
     /// Records that a node has stored the list with this stamp. Returns true if the quorum must be reconfigured as a result.
     package func recordListInstalled(by id: NodeID, _ stamp: String) -> Bool {
-        guard let stamp = ConfigurationStamp(text: stamp), let before = memberChanges?.othersMayElect else { return false }
+        guard let stamp = MemberSetStamp(text: stamp), let before = memberChanges?.othersMayElect else { return false }
         memberChanges?.recordInstallation(by: id, stamp)
         // Once node `id` has the new list, the older lists may be unable to elect another master. An empty change re-evaluates that.
         guard before, !context.hasAutomaticFailover else { return false }

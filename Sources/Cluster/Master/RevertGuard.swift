@@ -29,7 +29,7 @@ import SystemIO
         let last: GTID = GTID(domain: 0, server: writer.serverID, sequence: end.sequence)
         new.limitAll(to: last)
         strangerLimit = new.overall
-        for member in context.membership.configuration.members where member.id != context.id && member.kind != .witness {
+        for member in context.membership.memberSet.members where member.id != context.id && member.kind != .witness {
             new.limit(member.id, to: new.overall ?? last)
             guard let theirs = peerLogEnds[member.id], theirs.epoch == writer.epoch, theirs.sequence > end.sequence else { continue }
             _ = new.admit(member.id, ends: [GTID(domain: 0, server: writer.serverID, sequence: theirs.sequence)])
@@ -39,7 +39,7 @@ import SystemIO
 
     /// Call this before the node enters the member list. It may have joined after the snapshot to which this master has returned.
     func willAdmit(_ hello: Frame.Hello) throws(SystemError) {
-        guard let strangerLimit, !hello.isWitness, let id = NodeID(rawValue: hello.id), id <= .max, context.membership.configuration.member(id) == nil
+        guard let strangerLimit, !hello.isWitness, let id = NodeID(rawValue: hello.id), id <= .max, context.membership.memberSet.member(id) == nil
         else { return }
         var new: SentLimits = limits
         new.limit(id, to: strangerLimit)
@@ -64,7 +64,7 @@ import SystemIO
     /// - Parameter rebuilding: the slaves whose data an operator has given up.
     func problem(rebuilding: @autoclosure () -> Set<NodeID>) -> String? {
         guard !limits.forked.isEmpty else { return nil }
-        return limits.forked.subtracting(rebuilding()).filter { context.membership.configuration.member($0) != nil }.min().map(Self.advice)
+        return limits.forked.subtracting(rebuilding()).filter { context.membership.memberSet.member($0) != nil }.min().map(Self.advice)
     }
 
     private static func advice(_ id: NodeID) -> String {

@@ -328,10 +328,9 @@ extension [SenderDriver] {
         reduce(into: [:]) { all, slave in if let id = slave.member?.id, !slave.isWitness { all[id] = slave.profile } }
     }
 
-    /// Release 0.2.0 takes snapshots without asking, so only its state shows one.
     @LoopActor var rebuildRequests: [NodeID: RebuildTurns.Request] {
         reduce(into: [:]) { all, slave in
-            if let id = slave.member?.id { all[id] = slave.profile?.rebuildRequest ?? (slave.lastAck.state == .takingSnapshot ? .running : .idle) }
+            if let id = slave.member?.id { all[id] = slave.profile?.rebuildRequest ?? .idle }
         }
     }
 }

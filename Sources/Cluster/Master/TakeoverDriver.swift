@@ -22,7 +22,9 @@ import SystemIO
     private let initialActions: [Takeover.Action]
     package let replica: Replica
     private let beganMs = EventLoop.nowMs()
-    private var hasEnded = false
+    private let scope: RoleScope
+    private var isComplete: Bool = false
+    private var hasEnded: Bool { isComplete || scope.hasEnded }
     /// Set if this node was elected only to hand its log over. The takeover then never gets past shipping.
     private var relay: LogRelay?
     /// The number of consecutive fitness checks at which the database was running and had more to apply than the epoch marker.
@@ -34,6 +36,7 @@ import SystemIO
 
     package init(_ master: MasterRole, _ machine: Takeover, _ begun: [Takeover.Action], _ replica: Replica) {
         self.master = master
+        scope = master.scope
         self.machine = machine
         self.initialActions = begun
         self.replica = replica
@@ -91,13 +94,13 @@ import SystemIO
 
     /// While this node cannot serve, periodically checks for a successor: another node may by now have the whole log and be able to apply it.
     private func scheduleFitnessCheck() {
-        context.loop.after(milliseconds: Self.fitnessCheckIntervalMs) { [weak self] in
-            guard let self, !self.hasEnded else { return }
-            let isBehind = self.replica.isReconciled && self.context.appliedPosition.value.sequence + 1 < self.epochMarker.sequence
-            self.checksWithBacklog = isBehind ? self.checksWithBacklog + 1 : 0
-            if self.cannotServeReason != nil || self.hasBacklog { self.delegate.checkMasterFitness() }
-            self.continueRelay()
-            self.scheduleFitnessCheck()
+        scope.after(milliseconds: Self.fitnessCheckIntervalMs) { [self] in
+            guard !isComplete else { return }
+            let isBehind = replica.isReconciled && context.appliedPosition.value.sequence + 1 < epochMarker.sequence
+            checksWithBacklog = isBehind ? checksWithBacklog + 1 : 0
+            if cannotServeReason != nil || hasBacklog { delegate.checkMasterFitness() }
+            continueRelay()
+            scheduleFitnessCheck()
         }
     }
 
@@ -175,49 +178,39 @@ import SystemIO
     }
 
     /// Reconfigures the database as a master's, once it has applied the whole journal.
-    private func reconfigureAsMaster(_ server: UInt32) {
-        replica.releaseForPromotion { [weak self] problem in
-            guard let self, !self.hasEnded else { return }
-            if let problem { return self.failTakeover(problem) }
-            do throws(SystemError) { try self.context.directory.storeWasMaster() } catch { return self.failTakeover("\(error)") }
-            self.context.neverRestartDatabase()
-            self.context.database.setServerID(server, endsRootSessions: true) { [weak self] result in
-                guard let self, !self.hasEnded else { return }
-                if case .failure(let error) = result { return self.failTakeover("\(error)") }
-                self.master.commitGate.databaseIsUp(binlog: Position(self.epochMarker)) { [weak self] problem in
-                    guard let self, !self.hasEnded else { return }
-                    if let problem { return self.failTakeover(problem) }
-                    self.recordTermStart()
-                }
-            }
+    private func reconfigureAsMaster(_ server: UInt32) { replica.releaseForPromotion(nextStep { $0.takeServerID(server) }) }
+
+    private func takeServerID(_ server: UInt32) {
+        do throws(SystemError) { try context.directory.storeWasMaster() } catch { return failTakeover("\(error)") }
+        context.neverRestartDatabase()
+        let armGate: LocalDatabase.ResultHandler<Void> = afterQuery {
+            $0.master.commitGate.databaseIsUp(binlog: Position($0.epochMarker), done: $0.nextStep { $0.recordTermStart() })
         }
+        context.database.setServerID(server, endsRootSessions: true, done: armGate)
     }
 
     private func recordTermStart() {
-        context.database.binlog.readEnd { [weak self] end in
-            guard let self, !hasEnded else { return }
-            master.termStart = end.map {
-                TermStart(
-                    predecessors: journal.history.writersSinceLastWrite, binlogDirectory: context.replicationLog.binlogDirectory, coordinates: $0)
-            }
-            enableWrites()
-        }
+        context.database.binlog.readEnd(
+            scope.callback(self) { this, end in
+                let (writers, directory) = (this.journal.history.writersSinceLastWrite, this.context.replicationLog.binlogDirectory)
+                this.master.termStart = end.map { TermStart(predecessors: writers, binlogDirectory: directory, coordinates: $0) }
+                this.context.database.enableWrites(done: this.afterQuery { $0.loadClusterUptime() })
+            })
     }
 
-    private func enableWrites() {
-        context.database.enableWrites { [weak self] result in
-            guard let self, !self.hasEnded else { return }
-            if case .failure(let error) = result { return self.failTakeover("\(error)") }
-            self.delegate.transactionIDs.loadClusterUptime { [weak self] problem in
-                guard let self, !self.hasEnded else { return }
-                if let problem { return self.failTakeover(problem) }
-                self.perform(self.machine.writesEnabled())
-            }
-        }
+    private func loadClusterUptime() { delegate.transactionIDs.loadClusterUptime(nextStep { $0.perform($0.machine.writesEnabled()) }) }
+
+    /// Returns a callback that fails the takeover if it receives a problem, and otherwise goes on.
+    private func nextStep(_ step: @escaping @LoopActor (TakeoverDriver) -> Void) -> @LoopActor (String?) -> Void {
+        scope.callback(self) { this, problem in if let problem { this.failTakeover(problem) } else { step(this) } }
+    }
+
+    private func afterQuery(_ step: @escaping @LoopActor (TakeoverDriver) -> Void) -> LocalDatabase.ResultHandler<Void> {
+        { [next = nextStep(step)] in if case .failure(let error) = $0 { next("\(error)") } else { next(nil) } }
     }
 
     private func completeTakeover() {
-        hasEnded = true
+        isComplete = true
         context.log.logAndAudit(
             "serving as master", ["epoch": "\(machine.epoch)", "marker": "\(epochMarker)", "took_ms": "\(EventLoop.nowMs() - beganMs)"])
         replica.close()
@@ -229,6 +222,4 @@ import SystemIO
         databaseFailed()
     }
 
-    /// Abandons the takeover because this node is no longer the leader. Completed steps are not undone.
-    package func abandon() { hasEnded = true }
 }

@@ -69,7 +69,7 @@ package import Telemetry
 
     /// The last leader that this node followed, and the time since it last had a leader, or since it started.
     package var lastLeader: (id: NodeID?, silentMs: Int) { (lastHeardLeader, EventLoop.nowMs() - (lastHadLeaderMs ?? startedAtMs)) }
-    package var hasMajorityContact: Bool { election.hasMajorityContact(context.membership.configuration, nowMs: EventLoop.nowMs()) }
+    package var hasMajorityContact: Bool { election.hasMajorityContact(context.membership.memberSet, nowMs: EventLoop.nowMs()) }
     /// See `Election.logRecipients`.
     package var logRecipients: [NodeID] { election.logRecipients }
     package var isOutbidding: Bool { election.isOutbidding(nowMs: EventLoop.nowMs()) }
@@ -135,7 +135,7 @@ package import Telemetry
 
     /// Whether this node should campaign to complete a leadership transfer. See `Election.isTransferUnfinished`.
     package var isTransferUnfinished: Bool {
-        election.isTransferUnfinished(nowMs: EventLoop.nowMs()) && context.electionRules.isElectionSafe(context.membership.configuration)
+        election.isTransferUnfinished(nowMs: EventLoop.nowMs()) && context.electionRules.isElectionSafe(context.membership.memberSet)
     }
 
     /// Starts a campaign at an operator's request. Returns false if this node cannot campaign.
@@ -188,8 +188,8 @@ package import Telemetry
                 case .timeoutNow(let epoch): send(.timeoutNow(epoch), to: to)
                 // A vote can be delivered only as the response to the candidate's request.
                 case .voteReply(let reply): if to == asker { answer.append(.vote(reply)) }
-                case .configuration where to == asker: answer.append(.memberList(context.membership.text))
-                case .configuration: send(.memberList(context.membership.text), to: to)
+                case .memberSet where to == asker: answer.append(.memberList(context.membership.text))
+                case .memberSet: send(.memberList(context.membership.text), to: to)
                 }
             case .lead(let epoch): if isOnDisk { delegate.startLeading(epoch) } else { resign(.stopping) }
             case .follow(let leader, let epoch): delegate.follow(leader, epoch)
@@ -253,14 +253,14 @@ package import Telemetry
 
     package func sendRequestToAnySide(_ id: NodeID, _ request: ElectionRequest, done: @escaping @LoopActor ([ElectionReply]?) -> Void) {
         guard let line = peerClient(to: id) else { return done(nil) }
-        line.sendRequest(.election(request), milliseconds: election.electionTimeoutMs) { [weak self] rows in
-            if rows == nil, let self, self.leader != nil, let place = NodeAddress(line.address) { self.memberAddresses.discardGuess(id, at: place) }
-            done(rows?.compactMap(ElectionReply.init))
+        line.sendRequest(.election(request), milliseconds: election.electionTimeoutMs) { [weak self] reply in
+            if reply == nil, let self, self.leader != nil, let place = NodeAddress(line.address) { self.memberAddresses.discardGuess(id, at: place) }
+            if case .election(let replies)? = reply { done(replies.filter(\.isWellFormed)) } else { done(nil) }
         }
     }
 
     private func peerClient(to id: NodeID) -> PeerClient? {
-        guard let member = context.membership.configuration.member(id), id != context.id, !isStopped else { return nil }
+        guard let member = context.membership.memberSet.member(id), id != context.id, !isStopped else { return nil }
         let place = memberAddresses.nextAddressToTry(member)
         let address = place.description
         if let line = peerClients[id], line.address == address { return line }
@@ -278,7 +278,7 @@ package import Telemetry
     /// A node on the other side of a split cannot join that leader, so it is the exception.
     package func recordPeerAddress(_ peer: Frame.Hello) {
         guard peer.uuid != context.directory.state.uuid, let address = NodeAddress(peer.address),
-            let member = context.membership.configuration.members.first(where: { $0.uuid == peer.uuid }),
+            let member = context.membership.memberSet.members.first(where: { $0.uuid == peer.uuid }),
             leader == nil || context.splitSide.excludes(member.id)
         else { return }
         memberAddresses.recordVerifiedAddress(member, at: address)
@@ -290,7 +290,7 @@ package import Telemetry
 
     /// Announces this node's leadership to a member that has no link to it.
     package func announceLeadership(to id: NodeID) {
-        sendRequest(id, .announceLeader(epoch, byForce: false)) { [weak self] replies in
+        sendRequest(id, .announceLeader(epoch)) { [weak self] replies in
             guard let self else { return }
             // The epoch of a side that has given way has no leader, so this node remains the one to elect.
             if let epoch = replies?.epoch, epoch > self.epoch, replies?.side?.hasYielded == true { self.outbid(epoch) }
@@ -300,15 +300,9 @@ package import Telemetry
         }
     }
 
-    /// Whether this node should ignore a forced master of release 0.2.0, because the remaining nodes have a leader or are electing one.
-    private var ignoresForcedMaster: Bool {
-        guard context.hasAutomaticFailover, !context.membership.list.isFromForcedPromotion else { return false }
-        return leader != nil || lastHadLeaderMs.map { EventLoop.nowMs() - $0 < 5 * electionTimeoutMs } ?? false
-    }
-
     /// Sends this node's member list to the peer if the peer's is older.
     private func sendMemberListIfNewer(_ text: String, of id: NodeID) {
-        guard let theirs = Membership.parse(text), theirs.configuration.stamp < context.membership.configuration.stamp else { return }
+        guard let theirs = Membership.parse(text), theirs.memberSet.stamp < context.membership.memberSet.stamp else { return }
         sendRequest(id, .memberList(context.membership.text)) { _ in }
     }
 
@@ -337,8 +331,7 @@ package import Telemetry
         case .announceHandover(let waitedMs, let trouble):
             failoverTimer.recordHandover(waitedMs: Int(waitedMs), trouble: trouble, nowMs: now)
             return []
-        case .announceLeader(let epoch, let byForce):
-            if byForce, leader != id, ignoresForcedMaster { return [] }
+        case .announceLeader(let epoch):
             if epoch >= election.epoch { perform(election.recordLeaderContact(id, epoch: epoch, nowMs: now)) }
             return [.epoch(election.epoch)] + (context.directory.state.yieldedToRival ? [side] : [])
         case .memberList, .claim: return []

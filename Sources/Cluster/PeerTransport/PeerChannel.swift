@@ -2,9 +2,11 @@ package import ClusterModel
 import DataDirectory
 package import Digests
 package import EventLoop
+import JSONCoding
 import NodeConfig
 package import NodeCore
 package import PeerProtocol
+import Release030Peers
 package import Replication
 
 /// The client side of a peer connection. It connects, authenticates, and then reports incoming frames as events.
@@ -13,7 +15,7 @@ package import Replication
         /// The peer has authenticated as the expected node.
         case ready
         /// The response to the last request.
-        case answered(Frame)
+        case answered(PeerReply)
         case snapshot(RPCClientMachine.SnapshotStep)
         /// The connection has ended. This is reported once, and never after `close()`.
         case ended(LinkRefusal)
@@ -26,6 +28,7 @@ package import Replication
     private var channel: Channel?
     private var machine: RPCClientMachine
     private var frameReader = FrameReader()
+    private var lastRequest: PeerRequest?
     package private(set) var lastHeardMs = EventLoop.nowMs()
     package var isConnected: Bool { channel != nil }
 
@@ -67,7 +70,20 @@ package import Replication
     }
 
     /// Sends a request. Call this only after `ready`, and after the response to the previous request.
-    package func sendRequest(_ request: PeerRequest) { perform(machine.sendRequest(request.fields)) }
+    package func sendRequest(_ request: PeerRequest) {
+        lastRequest = request
+        let isCurrent: Bool = machine.serverFeatures.contains(.controlMessages)
+        perform(machine.sendRequest(isCurrent ? .message(JSON.encode(request)) : .ask(request.releasedFields ?? [])))
+    }
+
+    private func reply(in frame: Frame) -> PeerReply {
+        switch (frame, lastRequest) {
+        case (.message(let bytes), _): JSON.decode(bytes) ?? .failed
+        case (.response(let rows), let request?): PeerReply(releasedRows: rows, to: request)
+        case (.requestFailed(let fields), let request?): PeerReply(releasedFailure: fields, to: request)
+        default: .failed
+        }
+    }
 
     package func requestSnapshot(_ kind: SnapshotKind) { perform(machine.requestSnapshot(kind)) }
 
@@ -90,7 +106,7 @@ package import Replication
             switch action {
             case .send(let frame): channel?.write { frame.encode(into: &$0) }
             case .ready: onEvent?(.ready)
-            case .responseReceived(let frame): onEvent?(.answered(frame))
+            case .responseReceived(let frame): onEvent?(.answered(reply(in: frame)))
             case .snapshot(let step): onEvent?(.snapshot(step))
             case .close(let refusal): closeAndReport(refusal)
             }

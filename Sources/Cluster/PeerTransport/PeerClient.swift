@@ -15,7 +15,7 @@ import TLS
     private struct PendingRequest {
         let request: PeerRequest
         let dueMs: Int
-        let done: @LoopActor ([[String?]]?) -> Void
+        let done: @LoopActor (PeerReply?) -> Void
     }
 
     private static let queuedRequestsMax = 8
@@ -40,8 +40,8 @@ import TLS
         self.onAuthenticated = reached
     }
 
-    /// Sends a request. `done` receives the response's rows, or nil on failure, within `milliseconds`.
-    package func sendRequest(_ request: PeerRequest, milliseconds: Int, done: @escaping @LoopActor ([[String?]]?) -> Void) {
+    /// Sends a request. `done` receives the reply, or nil on failure, within `milliseconds`.
+    package func sendRequest(_ request: PeerRequest, milliseconds: Int, done: @escaping @LoopActor (PeerReply?) -> Void) {
         guard queuedRequests.count < Self.queuedRequestsMax, !context.directory.state.isCopy || id == context.id else { return done(nil) }
         queuedRequests.append(PendingRequest(request: request, dueMs: EventLoop.nowMs() + milliseconds, done: done))
         scheduleTimeoutCheck()
@@ -49,10 +49,10 @@ import TLS
     }
 
     /// Sends a single request and then closes the connection. The client stays alive until the request completes.
-    package func sendRequestAndClose(_ request: PeerRequest, milliseconds: Int, done: @escaping @LoopActor ([[String?]]?) -> Void) {
-        sendRequest(request, milliseconds: milliseconds) { [self] rows in
+    package func sendRequestAndClose(_ request: PeerRequest, milliseconds: Int, done: @escaping @LoopActor (PeerReply?) -> Void) {
+        sendRequest(request, milliseconds: milliseconds) { [self] reply in
             close()
-            done(rows)
+            done(reply)
         }
     }
 
@@ -79,10 +79,10 @@ import TLS
             isAuthenticated = true
             onAuthenticated()
             sendNextRequest()
-        case .answered(let frame):
+        case .answered(let reply):
             let question = requestInFlight
             requestInFlight = nil
-            if case .response(let rows) = frame { question?.done(rows) } else { question?.done(nil) }
+            if case .failed = reply { question?.done(nil) } else { question?.done(reply) }
             sendNextRequest()
         case .snapshot: break  // Snapshots use a dedicated connection.
         case .ended(let why):

@@ -17,6 +17,7 @@ extension Frame {
         case challenge = 1
         case hello, welcome, refused, resume, events, gone, heartbeat, ack, packedEvents, committed, snapshotWanted, snapshotQueued, snapshotData,
             snapshotDone, readIndex, readAnswer, ask, response, requestFailed, resumeAt, members, moreEvents, packedMoreEvents, profile
+        case message, features
 
         var carriesLogEvents: Bool { self == .events || self == .moreEvents || isCompressedLog }
         var isCompressedLog: Bool { self == .packedEvents || self == .packedMoreEvents }
@@ -137,6 +138,12 @@ extension Frame {
         case .response(let rows):
             w.writeRows(rows)
             return .response
+        case .message(let bytes):
+            w.bytes = bytes
+            return .message
+        case .features(let features):
+            w.writeFields(features.map(\.rawValue))
+            return .features
         case .requestFailed(let fields):
             w.writeFields(fields)
             return .requestFailed
@@ -147,6 +154,7 @@ extension Frame {
     static func decode(kind: UInt8, _ bytes: UnsafeRawBufferPointer) -> Frame? {
         guard let kind = Kind(rawValue: kind) else { return nil }
         if kind == .events { return .events(Array(bytes)) }
+        if kind == .message { return .message(Array(bytes)) }
         if kind == .moreEvents { return .moreEvents(Array(bytes)) }
         if kind == .snapshotData { return bytes.count <= snapshotPieceBytesMax ? .snapshotData(Array(bytes)) : nil }
         var r = ByteReader(bytes)
@@ -183,7 +191,8 @@ extension Frame {
         case .resumeAt: return r.readPosition().map { .resumeAt($0) }
         case .profile: return r.readRows().map { .profile(NodeProfile(rows: $0)) }
         case .members: return r.readString(max: memberListBytesMax).map { .members($0) }
-        case .events, .moreEvents, .packedEvents, .packedMoreEvents, .snapshotData: return nil
+        case .events, .moreEvents, .packedEvents, .packedMoreEvents, .snapshotData, .message: return nil
+        case .features: return r.readFields().map { .features($0.compactMap { $0.map(Feature.init) }) }
         case .readIndex: return r.readInteger(UInt64.self).map { .readIndex($0) }
         case .readAnswer:
             guard let number = r.readInteger(UInt64.self), let position = r.readPosition(), let refusal = r.readString(max: 4096) else { return nil }
@@ -325,9 +334,6 @@ package struct FrameReader: Sendable {
         readOffset += 4 + count
         if Frame.Kind(rawValue: kind)?.carriesLogEvents ?? false { logBytesRead += UInt64(4 + count) }
         if let frame { return frame }
-        // Recognize an ack from a build before commit 0543cd3, which lacks the last field, in order to report the version mismatch.
-        let padded = Array(buffer[fields]) + [UInt8](repeating: 0, count: MemoryLayout<UInt64>.size)
-        if case .ack? = padded.withUnsafeBytes({ Frame.decode(kind: kind, $0) }) { throw .earlyRelease }
         throw LinkRefusal(.badFrame, "a frame of kind \(kind) could not be read")
     }
 }

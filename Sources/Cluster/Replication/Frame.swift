@@ -68,6 +68,10 @@ package enum Frame: Equatable, Sendable {
     case response([[String?]])
     /// The reason that an RPC request failed.
     case requestFailed([String?])
+    /// A `PeerRequest` or a `PeerReply` as JSON. The three frames above are those of release 0.3.0.
+    case message([UInt8])
+    /// A server of peer requests sends this before `welcome`, unless the client speaks only the protocol of release 0.3.0.
+    case features([Feature])
 
     package struct Challenge: Equatable, Sendable {
         package var clusterName: String

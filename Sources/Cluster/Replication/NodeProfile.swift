@@ -9,16 +9,9 @@ package struct ProtocolVersion: Comparable, Hashable, Sendable {
 
     package init(_ number: UInt8) { self.number = number }
 
-    /// The protocol of release 0.1.0 (commit 0543cd3), whose hello contains no version.
-    package static let initial: ProtocolVersion = ProtocolVersion(1)
-    /// Release 0.2.0 adds the `profile` frame.
-    package static let withProfiles: ProtocolVersion = ProtocolVersion(2)
-    /// Release 0.3.0 reads format 2 of the backup repository, and knows slaves without a vote. Its frames are those of version 2.
-    package static let withRepositoryFormat2: ProtocolVersion = ProtocolVersion(3)
-
-    /// The range that this release speaks.
-    package static let oldestSupported: ProtocolVersion = initial
-    package static let newestSupported: ProtocolVersion = withRepositoryFormat2
+    /// This release speaks the protocol of release 0.3.0, and its own, in which a server announces its features.
+    package static let oldestSupported: ProtocolVersion = ProtocolVersion(3)
+    package static let newestSupported: ProtocolVersion = ProtocolVersion(4)
 
     package static func < (a: ProtocolVersion, b: ProtocolVersion) -> Bool { a.number < b.number }
 }
@@ -26,13 +19,13 @@ package struct ProtocolVersion: Comparable, Hashable, Sendable {
 extension Frame.Hello {
     private static let nonceRandomBytes = 32
 
-    /// Appends the supported versions to the random bytes. Protocol version 1 treats all of it as the nonce, so its proof covers the versions too.
+    /// Appends the supported versions to the random bytes. The proof covers all of it.
     package static func nonce(_ random: [UInt8]) -> [UInt8] {
         random + [ProtocolVersion.newestSupported.number, ProtocolVersion.oldestSupported.number]
     }
 
     package var supportedVersions: (oldest: ProtocolVersion, newest: ProtocolVersion) {
-        guard nonce.count >= Self.nonceRandomBytes + 2 else { return (.initial, .initial) }
+        guard nonce.count >= Self.nonceRandomBytes + 2 else { return (ProtocolVersion(1), ProtocolVersion(1)) }
         return (ProtocolVersion(nonce[Self.nonceRandomBytes + 1]), ProtocolVersion(nonce[Self.nonceRandomBytes]))
     }
 }
@@ -56,13 +49,13 @@ package struct NodeProfile: Equatable, Sendable {
     package var hasNoReaders = false
     /// Whether only an operator may make this slave master.
     package var hasManualFailover: Bool = false
-    /// A slave's place in the master's `RebuildTurns`, and the master's decision. Release 0.2.0 sends neither.
+    /// A slave's place in the master's `RebuildTurns`, and the master's decision.
     package var rebuildRequest: RebuildTurns.Request?, rebuildTurn: RebuildTurns.Turn?
     /// From a master, its record of verifications. From a slave, the first of the differences that it knows of.
     package var verification: String?
     /// The number of snapshots that a slave has taken since it started.
     package var snapshotCount: Int?
-    /// The fingerprint of the sender's copy of the cluster's configuration. Release 0.2.0 has none.
+    /// The fingerprint of the sender's copy of the cluster's configuration.
     package var configurationFingerprint: String?
     /// Whether a slave has received its last transaction over a link. After a snapshot, and in release 0.3.0, this is false.
     package var hasJournalFiles: Bool = false
@@ -81,7 +74,7 @@ package struct NodeProfile: Equatable, Sendable {
         for row in rows {
             guard row.count == 2, let name = row[0], let value = row[1] else { continue }
             switch name {
-            case "protocol": version = UInt8(value).map(ProtocolVersion.init) ?? .withProfiles
+            case "protocol": version = UInt8(value).map(ProtocolVersion.init) ?? .oldestSupported
             case "protocol.cluster": clusterVersion = UInt8(value).map(ProtocolVersion.init)
             case "problem": healthProblem = value
             case "readers": hasNoReaders = value == "none"
@@ -125,9 +118,7 @@ package struct NodeProfile: Equatable, Sendable {
 }
 
 extension LinkRefusal {
-    /// The refusal for a build before commit 0543cd3, such as 92cd3bd. It uses a reason code that those builds know, so they log the message.
+    /// The refusal for a release before 0.3.0. It uses a reason code that every release knows, so both nodes log the message.
     static let earlyRelease: LinkRefusal = LinkRefusal(
-        .badFrame,
-        "one of these two nodes runs a ddbnode build older than 0543cd3, which cannot be in a cluster with later releases: "
-            + "stop all nodes, upgrade all of them, and start them again (Docs/Upgrading.md, \"Upgrading ddbnode\")")
+        .badFrame, "the releases of these two nodes cannot run in one cluster: " + DDBVersion.upgradeAdvice)
 }

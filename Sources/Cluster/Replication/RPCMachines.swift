@@ -7,8 +7,8 @@ package import ClusterModel
 package struct RPCServerMachine: Sendable {
     package enum Action: Equatable, Sendable {
         case send(Frame)
-        /// Execute the request, then call `sendResponse`.
-        case executeRequest([String?])
+        /// Execute the request in this `message` or `ask` frame, then call `sendResponse`.
+        case executeRequest(Frame)
         /// Send a snapshot of the database, then call `finishSnapshot` or `refuse`.
         case sendSnapshot(SnapshotKind)
         /// Close the connection after flushing pending output.
@@ -51,15 +51,17 @@ package struct RPCServerMachine: Sendable {
             guard hello.clusterName == identity.clusterName, hello.proof.isEmpty == (identity.computeProof == nil),
                 identity.constantTimeEquals(identity.slaveProof(challenge, hello), hello.proof)
             else { return refuse(LinkRefusal(.badProof, "the client node belongs to another cluster or lacks this cluster's secret")) }
+            guard hello.supportedVersions.newest >= .oldestSupported else { return refuse(.earlyRelease) }
             state = .ready
             clientHello = hello
-            return [.send(.welcome(Frame.Welcome(id: ownID, proof: identity.masterProof(challenge, hello, id: ownID))))]
+            let features: [Action] = hello.supportedVersions.newest > .oldestSupported ? [.send(.features(Feature.all))] : []
+            return features + [.send(.welcome(Frame.Welcome(id: ownID, proof: identity.masterProof(challenge, hello, id: ownID))))]
         case (.ready, .refused(let refusal)):
             state = .closed
             return [.close(refusal)]
-        case (.ready, .ask(let fields)):
+        case (.ready, .ask), (.ready, .message):
             state = .answering
-            return [.executeRequest(fields)]
+            return [.executeRequest(frame)]
         case (.ready, .snapshotWanted(let kind)):
             state = .sendingSnapshot
             return [.sendSnapshot(kind)]
@@ -68,7 +70,7 @@ package struct RPCServerMachine: Sendable {
             (_, .ack),
             (_, .committed), (_, .readIndex), (_, .readAnswer), (_, .snapshotWanted), (_, .snapshotQueued), (_, .snapshotData), (_, .snapshotDone),
             (_, .ask),
-            (_, .response), (_, .requestFailed):
+            (_, .response), (_, .requestFailed), (_, .message), (_, .features):
             return refuse(LinkRefusal(.badFrame, "protocol error: received an unexpected frame"))
         }
     }
@@ -109,7 +111,7 @@ package struct RPCClientMachine: Sendable {
         case send(Frame)
         /// The server is authenticated as the expected node, so `sendRequest` may be called.
         case ready
-        /// A `response` or `requestFailed` frame for the last request.
+        /// A `message`, `response` or `requestFailed` frame for the last request.
         case responseReceived(Frame)
         case snapshot(SnapshotStep)
         case close(LinkRefusal)
@@ -139,6 +141,7 @@ package struct RPCClientMachine: Sendable {
     private let expectedServerUUID: String?
     private var hello: Frame.Hello
     private var state = State.connected
+    package private(set) var serverFeatures: [Feature] = []
 
     /// `wanted` and `uuid` are the expected server's ID and, if known, its data directory UUID. `hello` identifies the client; its nonce
     /// must be 32 random bytes that are used only for this connection.
@@ -174,6 +177,9 @@ package struct RPCClientMachine: Sendable {
             }
             state = .greeted(challenge, hello)
             return [.send(.hello(hello))]
+        case (.greeted, .features(let features)):
+            serverFeatures = features
+            return []
         case (.greeted(let challenge, let hello), .welcome(let welcome)):
             guard welcome.id == expectedServerID, identity.constantTimeEquals(identity.masterProof(challenge, hello, id: welcome.id), welcome.proof)
             else {
@@ -181,7 +187,7 @@ package struct RPCClientMachine: Sendable {
             }
             state = .ready
             return [.ready]
-        case (.awaitingResponse, .response), (.awaitingResponse, .requestFailed):
+        case (.awaitingResponse, .response), (.awaitingResponse, .requestFailed), (.awaitingResponse, .message):
             state = .ready
             return [.responseReceived(frame)]
         case (.receivingSnapshot, .snapshotQueued(let ahead)): return [.snapshot(.queued(ahead: Int(ahead)))]
@@ -197,17 +203,17 @@ package struct RPCClientMachine: Sendable {
             (_, .heartbeat), (_, .ack),
             (_, .committed), (_, .readIndex), (_, .readAnswer), (_, .snapshotWanted), (_, .snapshotQueued), (_, .snapshotData), (_, .snapshotDone),
             (_, .ask),
-            (_, .response), (_, .requestFailed):
+            (_, .response), (_, .requestFailed), (_, .message), (_, .features):
             return refuse(LinkRefusal(.badFrame, "protocol error: received an unexpected frame"))
         }
     }
 
     /// The previous request must have received its response.
-    package mutating func sendRequest(_ fields: [String?]) -> [Action] {
+    package mutating func sendRequest(_ frame: Frame) -> [Action] {
         precondition(state != .awaitingResponse, "one request at a time")
         guard state == .ready else { return [] }
         state = .awaitingResponse
-        return [.send(.ask(fields))]
+        return [.send(frame)]
     }
 
     /// Requests a snapshot of the peer's database.

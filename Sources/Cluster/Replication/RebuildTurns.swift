@@ -33,8 +33,4 @@ package struct RebuildTurns: Sendable {
         return holder.map { .node($0) } ?? .nobody
     }
 
-    /// Whether a slave may begin. A master of release 0.2.0 assigns no turns, so its slaves go in the order of their IDs.
-    package static func mayBegin(_ own: NodeID, turn: Turn?, nodes: [NodeStatus]) -> Bool {
-        turn.map { $0 == .node(own) } ?? !nodes.contains { $0.id < own && $0.state == .takingSnapshot }
-    }
 }

@@ -49,7 +49,6 @@ package struct ReceiverMachine: Sendable {
     private var lastHeardMs: Int
     private var eventParser: EventStreamParser
     private var profile: NodeProfile
-    /// Nil for a master that speaks protocol version 1.
     package private(set) var masterProfile: NodeProfile?
 
     /// `hello` identifies the slave; its proof is computed here, and its nonce must be 32 random bytes that are used only for this link.
@@ -102,7 +101,7 @@ package struct ReceiverMachine: Sendable {
         case (_, .challenge), (_, .hello), (_, .profile), (_, .welcome), (_, .resume), (_, .resumeAt), (_, .members), (_, .events),
             (_, .moreEvents), (_, .packedEvents), (_, .gone), (_, .heartbeat), (_, .ack), (_, .committed), (_, .readIndex), (_, .readAnswer),
             (_, .ask),
-            (_, .response), (_, .requestFailed), (_, .snapshotWanted), (_, .snapshotQueued),
+            (_, .response), (_, .requestFailed), (_, .message), (_, .features), (_, .snapshotWanted), (_, .snapshotQueued),
             (_, .snapshotData), (_, .snapshotDone):
             return refuse(LinkRefusal(.badFrame, "protocol error: received an unexpected frame"))
         }
@@ -148,6 +147,7 @@ package struct ReceiverMachine: Sendable {
         guard identity.constantTimeEquals(identity.masterProof(challenge, hello, id: welcome.id), welcome.proof) else {
             return refuse(LinkRefusal(.badProof, "the master does not hold this cluster's secret"))
         }
+        guard let masterProfile, masterProfile.version >= .oldestSupported else { return refuse(.earlyRelease) }
         guard welcome.id != challenge.master, memberUUIDs[welcome.id].map({ $0 == hello.uuid }) ?? true else {
             return refuse(
                 LinkRefusal(
@@ -180,7 +180,7 @@ package struct ReceiverMachine: Sendable {
         if state == .joined { state = .heartbeatsOnly }
     }
 
-    /// Updates this node's profile. If it changed, sends it to a master that supports profiles.
+    /// Updates this node's profile. If it changed, sends it to the master.
     package mutating func profileChanged(to new: NodeProfile) -> [Action] {
         guard new != profile, masterProfile != nil, state != .closed else { return [] }
         profile = new

@@ -39,8 +39,7 @@ package struct SenderMachine: Sendable {
     private var lastHeardMs: Int
     private var profile: NodeProfile
     /// The newest protocol version that the slave supports, known once its hello has arrived.
-    package private(set) var slaveVersion = ProtocolVersion.initial
-    /// Nil for a slave that speaks version 1.
+    package private(set) var slaveVersion = ProtocolVersion.oldestSupported
     package private(set) var slaveProfile: NodeProfile?
 
     /// `nonce` must be 32 random bytes that are used only for this link.
@@ -81,7 +80,7 @@ package struct SenderMachine: Sendable {
         case (_, .challenge), (_, .hello), (_, .profile), (_, .welcome), (_, .resume), (_, .resumeAt), (_, .members), (_, .events),
             (_, .moreEvents), (_, .packedEvents), (_, .gone), (_, .heartbeat), (_, .ack), (_, .committed), (_, .readIndex), (_, .readAnswer),
             (_, .ask),
-            (_, .response), (_, .requestFailed), (_, .snapshotWanted), (_, .snapshotQueued),
+            (_, .response), (_, .requestFailed), (_, .message), (_, .features), (_, .snapshotWanted), (_, .snapshotQueued),
             (_, .snapshotData), (_, .snapshotDone):
             return refuse(LinkRefusal(.badFrame, "protocol error: received an unexpected frame"))
         }
@@ -109,15 +108,12 @@ package struct SenderMachine: Sendable {
             return refuse(LinkRefusal(.incompatible, explanation + "\(ProtocolVersion.newestSupported.number); upgrade one release at a time"))
         }
         slaveVersion = hello.supportedVersions.newest
-        guard slaveVersion >= .withProfiles else {
-            state = .admitting(hello)
-            return [.admit(hello)]
-        }
+        guard slaveVersion >= .oldestSupported else { return refuse(.earlyRelease) }
         state = .exchangingProfiles(hello)
         return [.send(.profile(profile))]
     }
 
-    /// Updates the master's profile. If it changed, sends it to an admitted slave that supports profiles.
+    /// Updates the master's profile. If it changed, sends it to an admitted slave.
     package mutating func profileChanged(to new: NodeProfile) -> [Action] {
         guard new != profile, state == .welcomed || state == .shipping, let slaveProfile else { return [] }
         profile = new

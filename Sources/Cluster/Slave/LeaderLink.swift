@@ -388,6 +388,7 @@ import SystemIO
         context.loop.cancel(reconnectTimer)
         let channel = self.channel
         self.channel = nil
+        channel?.replaceHandler(to: ClosingHandler())
         channel?.close()
     }
 }

@@ -165,7 +165,7 @@ import Telemetry
         let mayBeAcknowledged: Bool =
             switch match {
             case .same: false
-            case .cut: context.electionRules.mayLoseAcknowledgedWrites(context.membership.configuration)
+            case .cut: context.electionRules.mayLoseAcknowledgedWrites(context.membership.memberSet)
             case .diverged: context.hasAutomaticFailover || Epoch.first < link.epoch
             }
         if mayBeAcknowledged { try CutOffAlarm(context).raise(after: common, why: "the master of epoch \(link.epoch) lacks them") }

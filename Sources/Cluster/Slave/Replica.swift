@@ -115,7 +115,7 @@ import SystemIO
     /// The reason why the database must be replaced. An elected node serves all the same if no other node can.
     package var crashDifference: String? {
         guard case .inconsistent(let why) = crashRecovery.verdict, !hasReplacedDivergedData else { return nil }
-        return isTakingOver && (isIrreplaceable || context.membership.configuration.dataVoters.count == 1) ? nil : why
+        return isTakingOver && (isIrreplaceable || context.membership.memberSet.dataVoters.count == 1) ? nil : why
     }
 
     var hasPartialBinlog: Bool { binlog.isPartial }

@@ -79,7 +79,7 @@ extension FollowingRole {
     /// The cluster's problem according to the master, or nil if the cluster is healthy.
     package var clusterProblem: String? {
         guard link.hasRecentHeartbeat, let heartbeat = link.lastHeartbeat else { return "This node does not hear its master." }
-        // A master of protocol version 1 sends no problem text, so fall back on the member states in its heartbeat.
+        // The heartbeat may show a member's problem before the profile does.
         return link.masterProfile?.healthProblem.map { "The master reports: \($0)" } ?? heartbeat.nodes.lazy.compactMap(\.healthProblem).first
     }
 }

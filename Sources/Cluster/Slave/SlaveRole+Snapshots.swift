@@ -64,7 +64,7 @@ extension SlaveRole: SnapshotJoiner {
         return (link.lastHeartbeat?.nodes ?? []).filter { $0.role == .master || !diverged.contains($0.id) }
     }
     package var hasRebuildTurn: Bool {
-        link.isJoined && RebuildTurns.mayBegin(context.id, turn: link.masterProfile?.rebuildTurn, nodes: link.lastHeartbeat?.nodes ?? [])
+        link.isJoined && link.masterProfile?.rebuildTurn == .node(context.id)
     }
     package var masterAddress: NodeAddress? { link.leaderAddress }
 

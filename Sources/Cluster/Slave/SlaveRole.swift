@@ -29,7 +29,7 @@ import Telemetry
     package private(set) lazy var rebuilder = SlaveRebuilder(self)
     package private(set) lazy var logLossMonitor = LogLossMonitor(self)
     package private(set) lazy var receiver = ReceiverDriver(self, journal)
-    private var tickTimer: TimerID?
+    private lazy var scope: RoleScope = RoleScope(context.loop)
 
     private var whenCaughtUp: (@LoopActor () -> Void)?
     private var stalenessTracker = StalenessTracker()
@@ -111,7 +111,7 @@ import Telemetry
             return true
         }
         // A voter with a private database keeps voting and receiving the log even if that database does not start.
-        guard context.membership.configuration.voters.contains(context.id), context.settings.database.mode == .private else { return false }
+        guard context.membership.memberSet.voters.contains(context.id), context.settings.database.mode == .private else { return false }
         rebuilder.databaseFailed(why)
         return true
     }
@@ -152,7 +152,7 @@ import Telemetry
         Frame.Ack(
             received: journal.durablePosition, applied: context.appliedPosition.value, state: state, cause: applyFailureSummary,
             heartbeat: link.lastHeartbeatNumber,
-            members: "\(context.membership.configuration.stamp)")
+            members: "\(context.membership.memberSet.stamp)")
     }
 
     private var applyFailureSummary: String? {
@@ -174,7 +174,7 @@ import Telemetry
     // MARK: Timer
 
     private func scheduleTick() {
-        tickTimer = context.loop.after(milliseconds: Self.tickIntervalMs) { [weak self] in self?.tick() }
+        scope.after(milliseconds: Self.tickIntervalMs) { [self] in tick() }
     }
 
     private func tick() {
@@ -224,7 +224,7 @@ import Telemetry
 
     /// Whether commits wait for a quorum that this node's journal counts toward.
     package var isSynchronous: Bool {
-        link.state == .receiving && replica.commitLimit != .all && context.membership.configuration.dataVoters.contains(context.id)
+        link.state == .receiving && replica.commitLimit != .all && context.membership.memberSet.dataVoters.contains(context.id)
     }
 
     package var state: MemberState {
@@ -341,7 +341,8 @@ import Telemetry
     }
 
     package func stop() {
-        context.loop.cancel(tickTimer)
+        guard !scope.hasEnded else { return }
+        scope.end(self)
         receiver.stop()
         snapshot.stop()
         delegate.snapshots.abortAllTransfers("the donor is no longer a slave")

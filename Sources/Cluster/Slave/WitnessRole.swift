@@ -89,7 +89,7 @@ import SystemIO
     package var progressReport: Frame.Ack {
         Frame.Ack(
             received: .start, applied: .start, state: context.probe.isDiskStalled ? .diskStalled : .voting, heartbeat: link.lastHeartbeatNumber,
-            members: "\(context.membership.configuration.stamp)")
+            members: "\(context.membership.memberSet.stamp)")
     }
 
     private var state: MemberState { link.state == .receiving ? .voting : link.state.memberState }

@@ -1,4 +1,5 @@
 package import ClusterModel
+import JSONCoding
 
 /// An operator's request. Dot commands such as `.status` and HTTP routes are both translated into this type.
 package enum AdminCommand: Equatable, Sendable {
@@ -50,14 +51,10 @@ package enum AdminCommand: Equatable, Sendable {
     case revokeToken(id: String)
     /// Exchanges a join token for the cluster's secret. The token itself authorizes the command.
     case redeemToken(TokenProof)
-    /// Asks the master's import worker. The message is an encoded `ImportRequest`, and can contain the source's password. It stays
-    /// encoded until it reaches the master, so that a node that relays it drops no field of a later release.
-    case importing(ImportAction, message: String)
-    /// Starts a backup job on the master, or reports on the last one. The message is an encoded `BackupRequest`.
-    case backup(BackupAction, message: String)
-    /// Reads or changes this node's copy of the cluster's configuration. The message is an encoded `ConfigRequest`.
-    case config(ConfigAction, message: String)
-    case rotate(RotationAction, message: String)
+    /// `.control`, whose reply is an `AdminReply` as JSON.
+    case control(AdminRequest)
+    /// A request in the form of `.config`, `.backup`, `.import` or `.rotate`, whose reply is a table. The line is kept for a relay.
+    case released(AdminRequest, line: String)
     /// Runs a command on another member.
     indirect case relayed(to: NodeID, AdminCommand)
 
@@ -69,10 +66,8 @@ package enum AdminCommand: Equatable, Sendable {
         case .inspect: ".inspect"
         case .reach(let address): ".reach \(address)"
         case .listTokens: ".token list"
-        case .backup(let action, let message): ".backup \(action.rawValue) \(message)"
-        case .importing(let action, let message): ".import \(action.rawValue) \(message)"
-        case .config(let action, let message): ".config \(action.rawValue) \(message)"
-        case .rotate(let action, let message): ".rotate \(action.rawValue) \(message)"
+        case .control(let request): ".control " + JSON.line(request)
+        case .released(_, let line): line
         case .remove, .setVote, .rebuild, .promote, .promoteAfterSiteLoss, .switchover, .pause, .resume, .acknowledge, .reload, .restart, .shutdown,
             .revokeToken, .revokeGatewayKey:
             auditText.map { "." + $0 }
@@ -84,8 +79,7 @@ package enum AdminCommand: Equatable, Sendable {
     package var auditText: String? {
         switch self {
         case .status, .nodes, .events, .digests, .sessions, .settings, .overview, .history, .inspect, .reach, .listTokens: nil
-        case .importing(let action, _): action == .status ? nil : "import \(action.rawValue)"
-        case .backup(let action, _): action == .status || action == .archiveEnd ? nil : "backup \(action.rawValue)"
+        case .control(let request), .released(let request, _): request.auditText
         case .createToken(let seconds): "token create \(seconds)"
         case .createGatewayToken(let seconds): "token create \(seconds) gateway"
         case .revokeGatewayKey(let id): "token revoke-key \(id)"
@@ -98,8 +92,6 @@ package enum AdminCommand: Equatable, Sendable {
         case .rebuild: "rebuild"
         case .promote(let force): force ? "promote force" : "promote"
         case .promoteAfterSiteLoss: "promote site-lost"
-        case .config(let action, let message): ConfigRequest(action, message: message)?.auditText
-        case .rotate(let action, _): "rotate \(action.rawValue)"
         case .switchover(let id): id.map { "switchover \($0)" } ?? "switchover"
         case .pause: "pause"
         case .resume: "resume"
@@ -110,16 +102,23 @@ package enum AdminCommand: Equatable, Sendable {
         }
     }
 
+    package var request: AdminRequest? {
+        switch self {
+        case .control(let request), .released(let request, _): request
+        case .relayed(_, let command): command.request
+        default: nil
+        }
+    }
+
     /// Whether the answer can take longer than a few seconds.
-    package var mayTakeLong: Bool { if case .config(let action, _) = self { action != .get } else { auditText != nil || self == .inspect } }
+    package var mayTakeLong: Bool { if case .config(let request)? = request { request != .get } else { auditText != nil || self == .inspect } }
 
     /// Whether the command needs a node that stores data. A witness or a removed node refuses such a command.
     package var requiresDatabase: Bool {
         switch self {
-        case .verify, .promote, .promoteAfterSiteLoss, .rebuild, .pause, .resume, .digests, .sessions, .settings, .importing, .backup,
-            .revokeGatewayKey:
-            true
-        case .status, .nodes, .events, .remove, .setVote, .switchover, .acknowledge, .reload, .restart, .shutdown, .config, .rotate: false
+        case .verify, .promote, .promoteAfterSiteLoss, .rebuild, .pause, .resume, .digests, .sessions, .settings, .revokeGatewayKey: true
+        case .control(.importing), .control(.backup), .released(.importing, _), .released(.backup, _): true
+        case .status, .nodes, .events, .remove, .setVote, .switchover, .acknowledge, .reload, .restart, .shutdown, .control, .released: false
         case .overview, .history, .inspect, .reach, .createToken, .createGatewayToken, .listTokens, .revokeToken, .redeemToken, .relayed: false
         }
     }

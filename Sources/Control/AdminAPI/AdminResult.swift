@@ -1,4 +1,5 @@
 package import ClusterModel
+import JSONCoding
 
 package enum AdminResult: Sendable {
     case status([StatusField])
@@ -16,6 +17,7 @@ package enum AdminResult: Sendable {
     case shutdownBegun
     /// A result that is already in the client's form, such as that of another node.
     case presented(Presentation)
+    case control(AdminReply)
 
     /// The voting nodes that did not take part in a manual promotion.
     package struct AbsentVoters: Sendable {
@@ -31,7 +33,7 @@ package enum AdminResult: Sendable {
         }
     }
 
-    package enum Presentation: Sendable {
+    package enum Presentation: Codable, Sendable {
         case fields([ReplyField])
         case table(AdminTable)
     }
@@ -60,6 +62,7 @@ package enum AdminResult: Sendable {
         case .reloaded(let changed, let needRestart):
             return .fields([.text("changed", Self.commaSeparated(changed)), .text("need_restart", Self.commaSeparated(needRestart))])
         case .presented(let presentation): return presentation
+        case .control(let reply): return .table(AdminTable(["reply"], [[JSON.line(reply)]]))
         case .restartBegun: return .fields([.text("restart", "begun")])
         case .shutdownBegun: return .fields([.text("shutdown", "begun")])
         }
@@ -78,11 +81,12 @@ package enum AdminResult: Sendable {
     }
 }
 
-package struct AdminTable: Sendable {
+package struct AdminTable: Codable, Sendable {
+    private enum CodingKeys: String, CodingKey { case columns, rows }
     package let columns: [String]
     package let rows: [[String?]]
     /// The log position at which the rows were read, or nil if they do not depend on a position.
-    package let position: Position?
+    package private(set) var position: Position?
 
     package init(_ columns: [String], _ rows: [[String?]], at position: Position? = nil) {
         self.columns = columns

@@ -14,7 +14,7 @@ package struct Inspection: Equatable, Sendable {
         case keylessTableCount = "tables.keyless"
         case nonTransactionalTableCount = "tables.non_transactional"
         case divergingTableCount = "tables.diverging"
-        /// The version of the node's copy of the cluster's configuration. Release 0.2.0 has none, and reports no features.
+        /// The revision of the node's copy of the cluster's configuration.
         case configurationVersion = "configuration.version"
     }
 

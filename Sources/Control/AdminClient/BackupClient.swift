@@ -1,6 +1,7 @@
 package import AdminAPI
 import ClusterModel
 import Console
+import JSONCoding
 import Maintenance
 import SystemIO
 import Telemetry
@@ -16,22 +17,22 @@ package struct BackupClient {
     }
 
     /// Starts a job, and returns its records when it is done.
-    private func run<Record: BackupRecord>(_ request: BackupRequest, for type: Record.Type) throws(CommandFailure) -> [Record] {
+    private func run(_ request: BackupRequest) throws(CommandFailure) -> (bases: [CreatedBase], tables: [RestoredTable], changes: [LoggedChange]) {
         guard let master = try client.overview().master?.id else { throw CommandFailure("the cluster has no master now", .unavailable) }
-        let poll: BackupRequest = .status(job: try client.run(request.command, on: master)["job"] ?? "")
+        guard case .jobStarted(let id) = try client.send(.backup(request), to: master) else { throw .malformedReply(of: master) }
         while true {
             SystemThread.pause(milliseconds: 100)
-            let status: BackupJobStatus = BackupJobStatus(rows: try client.run(poll.command, on: master).rows)
-            switch status {
-            case .running(let progress): terminal.progress(progress)
-            case .failed(let error): throw CommandFailure(error)
-            case .done: return status.records(as: type) ?? []
+            switch try client.send(.backup(.status(job: id)), to: master) {
+            case .job(.running(let progress)): terminal.progress(progress)
+            case .job(.failed(let error)): throw CommandFailure(error)
+            case .job(.done(let bases, let tables, let changes)): return (bases, tables, changes)
+            default: throw .malformedReply(of: master)
             }
         }
     }
 
     package func create(isNewRepository: Bool) throws(CommandFailure) {
-        for base in try run(.create(isNewRepository: isNewRepository), for: CreatedBase.self) {
+        for base in try run(.create(isNewRepository: isNewRepository)).bases {
             terminal.result(
                 ["The base backup at \(base.position) is complete."],
                 json: .object([("position", .text(base.position)), ("history", .text(base.history))]))
@@ -39,14 +40,14 @@ package struct BackupClient {
     }
 
     /// Waits for a base backup, if the repository has none, and for a drill.
-    func prove() throws(CommandFailure) { _ = try run(.prove, for: CreatedBase.self) }
+    func prove() throws(CommandFailure) { _ = try run(.prove) }
 
     package func restore(_ request: TableRestoreRequest) throws(CommandFailure) {
-        for result in try run(.restoreTable(request), for: RestoredTable.self) {
+        for result in try run(.restoreTable(request)).tables {
             let origin: String = "\(request.table) had at \(result.position) (\(result.time))"
             let skipped: String = request.skipped.map(\.description).joined(separator: ", ")
             let warning: [String] = skipped.isEmpty ? [] : ["Its rows may differ from the original ones, because the replay has skipped \(skipped)."]
-            let fields: [(String, JSONValueTree)] = [
+            let fields: [(String, JSON)] = [
                 ("table", .text("\(request.copy)")), ("rows", .number(result.rowCount)), ("position", .text(result.position)),
                 ("time", .text(result.time)),
             ]
@@ -57,8 +58,8 @@ package struct BackupClient {
     }
 
     package func search(_ query: LogQuery) throws(CommandFailure) {
-        let changes: [LoggedChange] = try run(.search(query), for: LoggedChange.self)
-        let objects: [JSONValueTree] = changes.map {
+        let changes: [LoggedChange] = try run(.search(query)).changes
+        let objects: [JSON] = changes.map {
             .object([
                 ("time", .text($0.time)), ("gtid", .text($0.gtid)), ("table", .text($0.table)), ("kind", .text($0.kind)),
                 ("rows", .number($0.rowCount)), ("history", .text($0.history ?? "")),

@@ -2,7 +2,9 @@ package import AdminAPI
 import ClusterModel
 package import Console
 import Glibc
+import JSONCoding
 import Maintenance
+import Release030Commands
 import SystemIO
 package import Telemetry
 
@@ -15,6 +17,8 @@ package final class ClusterClient {
 
     private let access: NodeAccess
     private var connection: CommandConnection?
+    /// Those of the node at the other end of `connection`, once it has been asked.
+    private var features: [Feature]?
 
     package init(_ access: NodeAccess) { self.access = access }
 
@@ -23,7 +27,7 @@ package final class ClusterClient {
     {
         do throws(CommandConnection.Failure) {
             // The node may have closed an idle connection. A command is never sent twice, so the check comes first.
-            if (try? connection?.request(".ping")) == nil { connection = try CommandConnection.open(access) }
+            if (try? connection?.request(".ping")) == nil { (connection, features) = (try CommandConnection.open(access), nil) }
             guard let connection else { throw .unreachable("there is no connection") }
             return try connection.request(line, timeoutMs: timeoutMs)
         } catch {
@@ -52,6 +56,34 @@ package final class ClusterClient {
 
     @discardableResult package func run(_ command: AdminCommand, on node: Int) throws(CommandFailure) -> CommandConnection.Reply {
         try request(".on \(node) \(command.relayableLine ?? "")", timeoutMs: Self.commandTimeoutMs)
+    }
+
+    /// Sends a request to a node, through the one that this client is connected to.
+    package func send(_ request: AdminRequest, to node: Int) throws(CommandFailure) -> AdminReply {
+        let reply: AdminReply?
+        if try readFeatures().contains(.controlMessages) {
+            reply = try run(.control(request), on: node).adminReply
+        } else {
+            guard let line = request.releasedLine else {
+                throw CommandFailure("\(access.endpoint) runs an older release, which lacks this command; finish the upgrade first")
+            }
+            let found: CommandConnection.Reply = try run(.released(request, line: line), on: node)
+            reply = AdminReply(releasedRows: found.rows.isEmpty ? found.fields.map { [$0, $1] } : found.rows, to: request)
+        }
+        guard let reply else { throw .malformedReply(of: node) }
+        return reply
+    }
+
+    private func readFeatures() throws(CommandFailure) -> [Feature] {
+        if let features { return features }
+        var found: [Feature] = []
+        do throws(CommandFailure) {
+            if case .features(let list)? = try request(AdminCommand.control(.features).relayableLine ?? "").adminReply { found = list }
+        } catch {
+            guard error.refusal == .unknownCommand else { throw error }
+        }
+        features = found
+        return found
     }
 
     package func overview() throws(CommandFailure) -> ClusterOverview {
@@ -95,4 +127,12 @@ package final class ClusterClient {
     package func snapshotBytes(of donor: Int?) -> Int? {
         donor.flatMap { try? run(.inspect, on: $0) }.flatMap { Inspection(rows: $0.rows)[.fileBytes] }
     }
+}
+
+extension CommandConnection.Reply {
+    fileprivate var adminReply: AdminReply? { rows.first?.first?.flatMap { JSON.decode($0.utf8) } }
+}
+
+extension CommandFailure {
+    static func malformedReply(of node: Int) -> CommandFailure { CommandFailure("the reply of node \(node) is malformed") }
 }

@@ -1,5 +1,6 @@
 import AdminAPI
 import Console
+import JSONCoding
 import Maintenance
 import NodeConfig
 import Telemetry
@@ -35,7 +36,7 @@ package struct ClusterReports {
         let rows: [[String?]] = reply.rows.filter { $0.count >= 2 }
         terminal.result(
             [health, ""] + StatusScreen.table(["NAME", "VALUE"], rows.filter { $0[0] != "health" }),
-            json: .object(rows.map { ($0[0] ?? "", $0[0] == "clients" ? JSONValueTree(inferredFrom: $0[1]) : .text($0[1])) }))
+            json: .object(rows.map { ($0[0] ?? "", $0[0] == "clients" ? JSON(inferredFrom: $0[1]) : .text($0[1])) }))
         return health.hasPrefix("All is well") ? 0 : reply["serving"] == "yes" ? 1 : 3
     }
 
@@ -44,7 +45,7 @@ package struct ClusterReports {
         let rows = try client.run(.settings, on: cluster.master?.id ?? cluster.reportedBy).rows.filter { $0.count >= 2 }
         terminal.result(
             rows.isEmpty ? ["The cluster has no settings. SET GLOBAL on any node adds one."] : StatusScreen.table(["NAME", "VALUE"], rows),
-            json: .object([("settings", .object(rows.map { ($0[0] ?? "", JSONValueTree(inferredFrom: $0[1])) }))]))
+            json: .object([("settings", .object(rows.map { ($0[0] ?? "", JSON(inferredFrom: $0[1])) }))]))
     }
 
     package func history(limit: Int) throws(CommandFailure) {
@@ -57,13 +58,13 @@ package struct ClusterReports {
         terminal.result(StatusScreen.table(["TIME (UTC)", "NODE", "EVENT"], shown), json: .object([("events", Self.eventsJSON(rows))]))
     }
 
-    static func eventsJSON(_ rows: [[String?]]) -> JSONValueTree {
+    static func eventsJSON(_ rows: [[String?]]) -> JSON {
         .list(
             rows.filter { $0.count >= 5 }.map { row in
-                let details = (FlatJSON.members(of: Array((row[4] ?? "").utf8)) ?? [:]).sorted { $0.key < $1.key }
+                let details = (JSON.members(of: Array((row[4] ?? "").utf8)) ?? [:]).sorted { $0.key < $1.key }
                 return .object([
-                    ("time", .text(row[0])), ("node", JSONValueTree(inferredFrom: row[1])), ("event", .text(row[2])), ("summary", .text(row[3])),
-                    ("details", .object(details.map { ($0, JSONValueTree(inferredFrom: $1)) })),
+                    ("time", .text(row[0])), ("node", JSON(inferredFrom: row[1])), ("event", .text(row[2])), ("summary", .text(row[3])),
+                    ("details", .object(details.map { ($0, JSON(inferredFrom: $1)) })),
                 ])
             })
     }

@@ -1,6 +1,7 @@
 import AdminAPI
 import Console
 import Glibc
+import JSONCoding
 import Maintenance
 import NodeConfig
 import NodeLogging
@@ -35,7 +36,7 @@ package struct Doctor {
         let findings = Diagnosis(
             cluster, inspections: inspections, clockOffsetsMs: offsets, sharedKeys: NodeSettings.sharedKeys.filter { !ClusterKeys.isFile($0) }
         ).findings
-        let findingsJSON = JSONValueTree.list(findings.map(\.json))
+        let findingsJSON = JSON.list(findings.map(\.json))
         if let reportPath { try write(bundle(cluster, inspections, findings: findingsJSON), to: reportPath) }
         let total = findings.isEmpty ? "No problem was found." : "\(findings.count) problem\(findings.count == 1 ? " was" : "s were") found."
         let written = reportPath.map { ["The support bundle is in \($0). It names hosts, tables and accounts, and has no secrets or rows."] } ?? []
@@ -46,12 +47,12 @@ package struct Doctor {
     }
 
     /// The bundle leaves out the database's log, which can quote rows.
-    private func bundle(_ cluster: ClusterOverview, _ inspections: [Int: Inspection], findings: JSONValueTree) -> JSONValueTree {
-        func object(_ rows: [[String?]]?) -> JSONValueTree {
-            rows.map { .object($0.filter { $0.count >= 2 }.map { ($0[0] ?? "", JSONValueTree(inferredFrom: $0[1])) }) } ?? .text(nil)
+    private func bundle(_ cluster: ClusterOverview, _ inspections: [Int: Inspection], findings: JSON) -> JSON {
+        func object(_ rows: [[String?]]?) -> JSON {
+            rows.map { .object($0.filter { $0.count >= 2 }.map { ($0[0] ?? "", JSON(inferredFrom: $0[1])) }) } ?? .text(nil)
         }
         let nodes = inspections.sorted { $0.key < $1.key }.map { id, facts in
-            JSONValueTree.object([
+            JSON.object([
                 ("id", .number(id)), ("status", object(try? client.run(.status, on: id).rows)), ("facts", object(facts.table.rows)),
             ])
         }
@@ -64,7 +65,7 @@ package struct Doctor {
         ])
     }
 
-    private func write(_ bundle: JSONValueTree, to path: String) throws(CommandFailure) {
+    private func write(_ bundle: JSON, to path: String) throws(CommandFailure) {
         do throws(SystemError) {
             let descriptor = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_NOFOLLOW | O_CLOEXEC, 0o600)
             guard descriptor >= 0 else { throw SystemError("open") }

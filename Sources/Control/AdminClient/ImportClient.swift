@@ -1,6 +1,7 @@
 package import AdminAPI
 import ClusterModel
 import Console
+import JSONCoding
 import Maintenance
 import SystemIO
 import Telemetry
@@ -21,14 +22,20 @@ package struct ImportClient {
         self.terminal = terminal
     }
 
-    private func send(_ request: ImportRequest) throws(CommandFailure) -> [[String]] {
+    private func send(_ request: ImportRequest) throws(CommandFailure) -> AdminReply {
         guard let master = try client.overview().master else { throw CommandFailure("the cluster has no master now", .unavailable) }
-        return try client.run(request.command, on: master.id).rows.map { $0.map { $0 ?? "" } }
+        return try client.send(.importing(request), to: master.id)
     }
 
-    private func readStatus() throws(CommandFailure) -> ImportReport { ImportReport(rows: try send(.status)) }
+    private func readStatus(after request: ImportRequest = .status) throws(CommandFailure) -> ImportReport {
+        guard case .importStatus(let report) = try send(request) else { throw CommandFailure("the master's reply is malformed") }
+        return report
+    }
 
-    private func findings(of request: ImportRequest) throws(CommandFailure) -> [ImportFinding] { try send(request).compactMap(ImportFinding.init) }
+    private func findings(of request: ImportRequest) throws(CommandFailure) -> [ImportFinding] {
+        guard case .findings(let findings) = try send(request) else { throw CommandFailure("the master's reply is malformed") }
+        return findings
+    }
 
     private func wait(until isDone: (ImportReport) -> Bool) throws(CommandFailure) -> ImportReport {
         var lastProgress = ContinuousClock.now
@@ -58,7 +65,7 @@ package struct ImportClient {
     /// Returns the exit code.
     private func report(_ findings: [ImportFinding]) -> Int32 {
         let obstacles = findings.count { $0.severity == .obstacle }
-        let objects = findings.map { JSONValueTree.object(Array(zip(ImportFinding.columns, $0.row.map { .text($0) }))) }
+        let objects = findings.map { JSON.object(Array(zip(ImportFinding.columns, $0.row.map { .text($0) }))) }
         let verdict = obstacles == 0 ? "The source can be imported." : "The import cannot start. Obstacles: \(obstacles). Nothing was changed."
         terminal.result(lines(of: findings) + [verdict], json: .object([("ready", .boolean(obstacles == 0)), ("findings", .list(objects))]))
         return obstacles == 0 ? 0 : 1
@@ -85,7 +92,7 @@ package struct ImportClient {
         let errors = [status.problem.map { "Error: \($0.message)." }, status.lastError.map { "The last request failed: \($0)." }].compactMap(\.self)
         let copying: [String] = status.isCopyIncomplete ? ["Some tables are being copied again."] : []
         let fields = status.fields.sorted(by: <).map {
-            ($0, $1 == "true" || $1 == "false" ? .boolean($1 == "true") : JSONValueTree(inferredFrom: $1))
+            ($0, $1 == "true" || $1 == "false" ? .boolean($1 == "true") : JSON(inferredFrom: $1))
         }
         terminal.result(
             status.notes.map { "Note: " + $0 } + [summary] + copying + errors,
@@ -101,7 +108,7 @@ package struct ImportClient {
         let id: String = "c" + String(UInt64.random(in: 0 ... .max), radix: 16)
         let status = try request(.verify(id: id, accepted: accepted), plan: "", isConfirmed: true)
         guard status.comparison == id else { throw CommandFailure("the comparison did not end: \(reason(status))") }
-        let objects: [JSONValueTree] = status.differences.map { .object(Array(zip(["name", "source", "cluster"], $0.row.map { .text($0) }))) }
+        let objects: [JSON] = status.differences.map { .object(Array(zip(["name", "source", "cluster"], $0.row.map { .text($0) }))) }
         let verdict: String =
             objects.isEmpty
             ? "The cluster equals the source, apart from what the check has named or --accept allows."

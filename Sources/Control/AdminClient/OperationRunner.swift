@@ -1,6 +1,7 @@
 import AdminAPI
 import ClusterModel
 import Console
+import JSONCoding
 package import Maintenance
 import NodeConfig
 package import Telemetry
@@ -66,7 +67,7 @@ package struct OperationRunner {
     }
 
     private func finish(_ plan: OperationPlan, _ cluster: ClusterOverview?, isDryRun: Bool) {
-        let json = JSONValueTree.object([
+        let json = JSON.object([
             ("dry_run", .boolean(isDryRun)), ("steps", .list(plan.steps.map(\.json))), ("warnings", .list(plan.warnings.map { .text($0) })),
             ("master", .number(cluster?.master?.id)), ("status", cluster?.json ?? .text(nil)),
         ])
@@ -97,7 +98,8 @@ package struct OperationRunner {
                 terminal.warn("acknowledged writes may have been lost")
             }
         case .setVote(let id, let votes): try setVote(of: id, to: votes, followsPromotion: followsPromotion)
-        case .preferSite(let site): try ConfigWriter(client, outbidsOtherSide: followsPromotion).apply([ClusterKeys.preferredSite: site], terminal)
+        case .preferSite(let site):
+            try ConfigSession(client).apply(ConfigChange([ClusterKeys.preferredSite: site]), followsPromotion: followsPromotion)
         case .remove(let id): try client.run(.remove(nodeID(id)), on: cluster.master?.id ?? cluster.reportedBy)
         case .rebuild(let id): try rebuild(id, cluster)
         case .restart(let id):
@@ -142,9 +144,9 @@ package struct OperationRunner {
     }
 
     private func setVote(of id: Int, to votes: Bool, followsPromotion: Bool) throws(CommandFailure) {
-        let writer: ConfigWriter = try ConfigWriter(client, outbidsOtherSide: followsPromotion)
-        let changes: String = try writer.stamped([NodeEntry.votes.key(of: id): "\(votes)"])
-        if let setting = try writer.check(changes)[id]?[ClusterKeys.votes], setting.nextValue != "\(votes)" {
+        let change: ConfigChange = ConfigChange([NodeEntry.votes.key(of: id): "\(votes)"])
+        let isReachable: Bool = try client.overview().member(id)?.state != nil
+        if isReachable, let setting = try client.settings(.check(change), of: id)[ClusterKeys.votes], setting.nextValue != "\(votes)" {
             let place: String = ConfigClient.place(setting.origin) ?? "its configuration"
             let message: String = "node \(id) has \(ClusterKeys.votes) from \(place); take it out there, and reload it"
             // The cluster works again, and the remaining steps make it safer.
@@ -153,8 +155,8 @@ package struct OperationRunner {
         }
         try changeVoteInMemberList(of: id, to: votes)
         // The node's own default and a master of release 0.3.0 follow this entry.
-        try writer.store(.set(changes: changes), terminal)
-        guard writer.reports[id] != nil else { return }
+        try ConfigSession(client).apply(change, followsPromotion: followsPromotion)
+        guard isReachable else { return }
         try client.wait(for: "the vote of node \(id)", seconds: timeoutSeconds, terminal) {
             let now: ClusterOverview? = try? client.overview()
             guard now?.member(id)?.votes != votes else { return nil }

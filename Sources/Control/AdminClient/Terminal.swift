@@ -1,8 +1,9 @@
 package import ClusterModel
 import Console
 import Glibc
+package import JSONCoding
 import SystemIO
-package import Telemetry
+import Telemetry
 
 /// The reason why a subcommand failed, with its exit code.
 package struct CommandFailure: Error {
@@ -36,13 +37,16 @@ package final class Terminal {
 
     package func say(_ line: String) { say([line]) }
 
-    package func warn(_ line: String) {
+    package func warn(_ line: String) { note("warning: " + line) }
+
+    /// Adds to a result that scripts read from standard output.
+    package func note(_ line: String) {
         endProgress()
-        Self.write("warning: " + printableLine(line) + "\n", to: STDERR_FILENO)
+        Self.write(printableLine(line) + "\n", to: STDERR_FILENO)
     }
 
     /// Prints a subcommand's result in the chosen form.
-    package func result(_ lines: [String], json: JSONValueTree) {
+    package func result(_ lines: [String], json: JSON) {
         endProgress()
         if printsJSON { Self.write(json.encodedText + "\n", to: STDOUT_FILENO) } else { say(lines) }
     }

@@ -1,5 +1,6 @@
 import AdminAPI
 import Console
+import JSONCoding
 import Maintenance
 import Telemetry
 
@@ -46,8 +47,8 @@ package struct TokenClient {
     package func list() throws(CommandFailure) {
         let rows = try allTokens()
         let tokens = rows.map { row in
-            JSONValueTree.object([
-                ("node", JSONValueTree(inferredFrom: row[0])), ("id", .text(row[1])), ("state", .text(row[2])), ("expires", .text(row[3])),
+            JSON.object([
+                ("node", JSON(inferredFrom: row[0])), ("id", .text(row[1])), ("state", .text(row[2])), ("expires", .text(row[3])),
             ])
         }
         terminal.result(StatusScreen.table(["NODE", "ID", "STATE", "EXPIRES"], rows), json: .object([("tokens", .list(tokens))]))

@@ -26,6 +26,10 @@ package struct AdminSender: Sendable {
     func cancel(client: UInt64)
 }
 
+extension AdminHandler {
+    package func cancel(client: UInt64) {}
+}
+
 /// The entry point for admin commands of every protocol: checks privileges, calls the node, and writes the audit log.
 package struct AdminGateway {
     private let node: NodeView
@@ -78,6 +82,7 @@ package struct AdminGateway {
     }
 
     private func authorize(_ command: AdminCommand, _ client: ClientIdentity, done: @escaping (ReplyError?) -> Void) {
+        if let request = command.request { return authorize(request, client, done: done) }
         switch command {
         case .status, .nodes, .overview, .redeemToken: done(nil)
         // A token yields the cluster's secret, which gives more than any account has.
@@ -87,26 +92,31 @@ package struct AdminGateway {
         // The command shows what listens in the node's network.
         case .reach, .relayed(_, .reach):
             done(client.isOperator ? nil : ReplyError(.adminRefused, "an account may not run .reach: connect through the node's data directory"))
-        case .rotate(.accept, _), .rotate(.use, _), .rotate(.retire, _), .relayed(_, .rotate(.accept, _)), .relayed(_, .rotate(.use, _)),
-            .relayed(_, .rotate(.retire, _)):
-            let advice: String = "connect through the node's data directory, with the cluster's secret, or with a certificate of tls.operators"
-            done(client.isOperator ? nil : ReplyError(.adminRefused, "an account may not change the cluster's secret: \(advice)"))
-        case .config(.get, _), .relayed(_, .config(.get, _)): Privilege.operateCluster.check(client, done: done)
-        // An import creates accounts with any privileges, and a restored table can have any table's rows. The configuration decides about
-        // encryption, and about where all data is copied to.
-        case .importing(.start, _), .relayed(_, .importing(.start, _)), .backup(.restoreTable, _), .relayed(_, .backup(.restoreTable, _)), .config,
-            .relayed(_, .config):
-            Privilege.operateCluster.check(client) { refusal in
-                if let refusal { done(refusal) } else { Privilege.importAccounts.check(client, done: done) }
-            }
-        case .acknowledge, .history, .inspect, .createToken, .createGatewayToken, .listTokens, .revokeToken, .revokeGatewayKey, .importing, .backup,
+        case .acknowledge, .history, .inspect, .createToken, .createGatewayToken, .listTokens, .revokeToken, .revokeGatewayKey, .control, .released,
             .relayed:
             Privilege.operateCluster.check(client, done: done)
         case .verify(let scope): Privilege.read(scope).check(client, done: done)
         case .events, .digests, .sessions, .settings, .remove, .setVote, .rebuild, .promote, .promoteAfterSiteLoss, .switchover, .pause, .resume,
             .reload,
-            .restart, .shutdown, .rotate:
+            .restart, .shutdown:
             Privilege.operateCluster.check(client, done: done)
+        }
+    }
+
+    private func authorize(_ request: AdminRequest, _ client: ClientIdentity, done: @escaping (ReplyError?) -> Void) {
+        switch request {
+        case .features: done(nil)
+        case .config(.get), .config(.variable), .config(.history), .rotate(.certificate, _): Privilege.operateCluster.check(client, done: done)
+        case .rotate:
+            let advice: String = "connect through the node's data directory, with the cluster's secret, or with a certificate of tls.operators"
+            done(client.isOperator ? nil : ReplyError(.adminRefused, "an account may not change the cluster's secret: \(advice)"))
+        // An import creates accounts with any privileges, and a restored table can have any table's rows. The configuration decides about
+        // encryption, and about where all data is copied to.
+        case .importing(.start), .backup(.restoreTable), .config:
+            Privilege.operateCluster.check(client) { refusal in
+                if let refusal { done(refusal) } else { Privilege.importAccounts.check(client, done: done) }
+            }
+        case .importing, .backup: Privilege.operateCluster.check(client, done: done)
         }
     }
 }

@@ -58,7 +58,7 @@ import TableChecksums
 
     /// A slave may know of a difference that this master has missed, or may have missed that it was repaired.
     private func suspectedDifferences(_ profiles: [NodeID: NodeProfile]) -> KnownDifferences {
-        let members: Set<NodeID> = Set(context.membership.configuration.members.map(\.id))
+        let members: Set<NodeID> = Set(context.membership.memberSet.members.map(\.id))
         let reported: [KnownDifferences] = profiles.values.compactMap { $0.verification.flatMap(KnownDifferences.init(text:)) }
         return (reported + [verifier.knownDifferences]).reduce(KnownDifferences()) { $0.union($1, of: members) }
     }

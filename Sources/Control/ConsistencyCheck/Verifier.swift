@@ -96,7 +96,7 @@ package import Telemetry
     }
 
     /// The `health` message that lists the tables known to differ, or nil if there are none.
-    package var differencesMessage: String? { knownDifferences.healthMessage(of: Set(context.membership.configuration.members.map(\.id))) }
+    package var differencesMessage: String? { knownDifferences.healthMessage(of: Set(context.membership.memberSet.members.map(\.id))) }
 
     /// Starts a verification, or returns nil if one is already running. Calls `done` once, unless the run is cancelled.
     package func startRun(_ scope: VerifyScope, done: @escaping @LoopActor (VerifyOutcome) -> Void) -> VerifyRun? {
@@ -177,7 +177,7 @@ package import Telemetry
         var metrics = VerificationMetrics()
         metrics.lastEndedAtMs = record.summary == nil ? 0 : record.sinceMs
         metrics.wasIncomplete = !record.wasComplete
-        if let intervalMs = context.settings.verify.intervalMs, context.membership.configuration.dataVoters.count > 1 {
+        if let intervalMs = context.settings.verify.intervalMs, context.membership.memberSet.dataVoters.count > 1 {
             metrics.isOverdue = record.isOverdue(intervalMs: intervalMs, nowMs: Int(WallClock.unixTimeMs()))
         }
         return metrics

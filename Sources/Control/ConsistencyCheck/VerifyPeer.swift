@@ -64,9 +64,9 @@ import TableChecksums
     private func handleChannelEvent(_ event: PeerChannel.Event) {
         switch event {
         case .ready: pendingHandshake?.resolve(.success(()))
-        case .answered(.response(let rows)): pendingReply?.resolve(.success(VerifyReply(rows: rows)))
-        case .answered(.requestFailed(let fields)): pendingReply?.resolve(.failure(VerifyError(fields)))
-        case .answered: fail("it sent an invalid response")
+        case .answered(.verify(let reply)): pendingReply?.resolve(.success(reply))
+        case .answered(.verifyFailed(let error)): pendingReply?.resolve(.failure(error))
+        case .answered: pendingReply?.resolve(.failure(.failed("its release does not know that request")))
         case .snapshot: break  // Snapshots are requested only over a separate connection.
         case .ended(let why): fail(why.explanation)
         }

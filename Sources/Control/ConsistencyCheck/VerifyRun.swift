@@ -252,16 +252,16 @@ import TableChecksums
             let asked = comparison.rowsCompared
             switch action {
             case .findBoundary(let range, let row, let id):
-                let replies = try await collectReplies(name, .findBoundary(name, range, row: row), [id], &comparison, &failed)
+                let replies = try await collectReplies(name, .findBoundary(table: name, range: range, row: row), [id], &comparison, &failed)
                 // If the node did not respond, there is no boundary key, so the range is not split.
                 action = comparison.receiveBoundary(at: replies[id]?.boundaryKey)
             case .checksum(let range, let ids):
-                let replies = try await collectReplies(name, .checksum(name, range), ids, &comparison, &failed)
+                let replies = try await collectReplies(name, .checksum(table: name, range: range), ids, &comparison, &failed)
                 action = comparison.receiveChecksums(replies.compactMapValues(\.checksum))
                 comparison.chunkSize.adaptToDuration(milliseconds: EventLoop.nowMs() - began)
                 chunkSize = comparison.chunkSize
             case .listRows(let range, let most, let ids):
-                let replies = try await collectReplies(name, .listRows(name, range, rowsMax: most), ids, &comparison, &failed)
+                let replies = try await collectReplies(name, .listRows(table: name, range: range, rowsMax: most), ids, &comparison, &failed)
                 action = comparison.receiveRowDigests(replies.mapValues(\.rowDigests))
             case .finished: return (comparison, failed)
             }

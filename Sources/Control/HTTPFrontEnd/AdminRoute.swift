@@ -1,5 +1,6 @@
 import AdminAPI
 import ClusterModel
+import JSONCoding
 import NodeConfig
 
 /// The HTTP paths that an operator can POST to. Each path maps to an `AdminCommand`.
@@ -15,7 +16,7 @@ enum AdminRoute: String {
     ///
     /// - Parameter body: empty, or a JSON object of parameters. The query string may carry the same parameters.
     func parse(body: [UInt8], query: [String: String]) throws(ReplyError) -> (command: AdminCommand, leader: NodeID?) {
-        guard var rest = (body.isEmpty ? [:] : FlatJSON.members(of: body))?.merging(query, uniquingKeysWith: { first, _ in first }) else {
+        guard var rest = (body.isEmpty ? [:] : JSON.members(of: body))?.merging(query, uniquingKeysWith: { first, _ in first }) else {
             throw ReplyError(.badRequest, #"the body is not a JSON object of plain values, such as {"candidate": "2"}"#)
         }
         func node(_ name: String) throws(ReplyError) -> NodeID? {

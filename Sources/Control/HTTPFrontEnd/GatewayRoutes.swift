@@ -2,6 +2,7 @@ import Authentication
 import ClusterModel
 package import EventLoop
 import HTTPProtocol
+import JSONCoding
 import NodeConfig
 import NodeCore
 package import SessionRuntime
@@ -38,7 +39,7 @@ package struct GatewayRoutes {
         }
     }
 
-    private var state: JSONValueTree {
+    private var state: JSON {
         .object([
             ("role", .text("gateway")), ("master", .text(node.masterAddress?.description)), ("clients", .number(clientCount)),
             ("problem", .text(node.gatewayProblem)),

@@ -1,6 +1,7 @@
 import Authentication
 import EventLoop
 import HTTPProtocol
+import JSONCoding
 import NodeConfig
 import SessionRuntime
 import SystemIO
@@ -119,6 +120,6 @@ final class HTTPConnection: ChannelHandler {
 }
 
 extension HTTPResponse {
-    init(_ status: HTTPStatus, _ document: JSONValueTree) { self.init(status, type: "application/json", body: document.encodedBytes + [0x0a]) }
+    init(_ status: HTTPStatus, _ document: JSON) { self.init(status, type: "application/json", body: document.encodedBytes + [0x0a]) }
     init(_ status: HTTPStatus, error explanation: String) { self.init(status, .object([("error", .text(explanation))])) }
 }

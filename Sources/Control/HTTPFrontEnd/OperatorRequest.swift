@@ -4,6 +4,7 @@ import Authentication
 import ClusterModel
 import EventLoop
 import HTTPProtocol
+import JSONCoding
 import Monitoring
 import NodeConfig
 import NodeCore
@@ -126,7 +127,7 @@ extension ReplyError {
 
 extension AdminResult {
     /// The result as JSON: one object if it consists of fields, or a list of objects if it is a table.
-    fileprivate var json: JSONValueTree {
+    fileprivate var json: JSON {
         switch presentation {
         case .table(let table): .list(table.rows.map { .object(zip(table.columns, $0).map { ($0, .text($1)) }) })
         case .fields(let fields):

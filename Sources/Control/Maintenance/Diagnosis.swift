@@ -1,4 +1,5 @@
 package import AdminAPI
+package import JSONCoding
 package import Telemetry
 
 /// The rules of `ddbnode doctor`: conditions that will cause trouble later, each with its fix.
@@ -10,7 +11,7 @@ package struct Diagnosis: Sendable {
         package let message: String
         package let fix: String
 
-        package var json: JSONValueTree {
+        package var json: JSON {
             .object([("check", .text(check)), ("nodes", .list(nodes.map { .number($0) })), ("message", .text(message)), ("fix", .text(fix))])
         }
     }

@@ -1,4 +1,5 @@
 import ClusterModel
+package import JSONCoding
 package import Telemetry
 
 /// The steps that carry out an operator's request in the cluster's current state, and what the operator should know
@@ -37,7 +38,7 @@ package struct OperationPlan: Equatable, Sendable {
             }
         }
 
-        package var json: JSONValueTree {
+        package var json: JSON {
             let (action, node): (String, Int?) =
                 switch self {
                 case .switchover(_, let to): ("switchover", to)

@@ -52,7 +52,6 @@ struct TakeoverReadiness {
     }
 
     private var missingFeatures: [Diagnosis.Finding] {
-        guard facts[.configurationVersion] != nil else { return [] }
         let isSurveyed: Bool = facts[.keylessTableCount] != nil
         return (master?.all(.feature) ?? []).filter { facts[.feature, $0.name] == nil }.compactMap { name, kind in
             switch kind {

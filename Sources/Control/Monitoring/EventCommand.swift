@@ -1,5 +1,6 @@
 import DataDirectory
 import EventLoop
+import JSONCoding
 import MariaDBServer
 import NodeConfig
 import NodeCore

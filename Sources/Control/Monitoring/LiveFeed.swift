@@ -1,6 +1,7 @@
 import ClusterModel
 import Consensus
 package import EventLoop
+import JSONCoding
 import NodeCore
 import PeerProtocol
 import PeerTransport
@@ -76,7 +77,7 @@ import Telemetry
 
     private func sendRequest(
         _ id: NodeID, _ source: PolledNode, _ inquiry: MonitoringRequest, milliseconds: Int = Monitor.reportTimeoutMs,
-        done: @escaping @LoopActor @Sendable ([[String?]]?) -> Void
+        done: @escaping @LoopActor @Sendable (PeerReply?) -> Void
     ) {
         guard id != context.id else { return monitor.handleRequest(inquiry, of: "\(id)", done: done) }
         if source.peerClient == nil { source.peerClient = monitor.otherMembers.first { $0.id == id }.map(monitor.makePeerClient) }
@@ -86,10 +87,10 @@ import Telemetry
 
     private func poll(_ id: NodeID, _ source: PolledNode) {
         source.isPollInFlight = true
-        sendRequest(id, source, .report, milliseconds: source.report == nil ? Monitor.reportTimeoutMs : Self.pollTimeoutMs) { [self] rows in
+        sendRequest(id, source, .report, milliseconds: source.report == nil ? Monitor.reportTimeoutMs : Self.pollTimeoutMs) { [self] reply in
             source.isPollInFlight = false
             source.hasBeenPolled = true
-            source.report = rows.flatMap { NodeReport(rows: $0) }
+            source.report = reply?.report
             if id != context.id { sendClusterSummary(onlyNews: true) }
             // If the poll failed, close the connection. The next poll reconnects, to the node's new address if it has changed.
             guard let report = source.report else { return source.peerClient.take()?.close() ?? () }
@@ -99,11 +100,11 @@ import Telemetry
     }
 
     private func fetchEvents(_ id: NodeID, _ source: PolledNode, upTo last: String) {
-        sendRequest(id, source, .events) { [self] rows in
-            guard let rows else { return }
+        sendRequest(id, source, .events) { [self] reply in
+            guard let rows = reply?.rows else { return }
             source.eventRows = rows
             source.lastEventID = last
-            let all: Monitor.RowsByNode = polledNodes.map { ($0, $1.eventRows) }
+            let all: Monitor.RepliesByNode = polledNodes.map { ($0, $1.eventRows.map { .rows($0) }) }
             broadcastEvent("history") { Monitor.historyJSON(all) }
         }
     }
@@ -111,12 +112,12 @@ import Telemetry
     private func fetchStatistics(_ id: NodeID, _ source: PolledNode) {
         source.needsStatistics = false
         let afterMs = source.lastSampleMs
-        sendRequest(id, source, .samples(afterMs: afterMs)) { [self] rows in
-            guard let rows, let last = rows.last?.first?.flatMap({ Int($0) }) else { return }
+        sendRequest(id, source, .samples(afterMs: afterMs)) { [self] reply in
+            guard let rows = reply?.rows, let last = rows.last?.first?.flatMap({ Int($0) }) else { return }
             if source.lastSampleMs == afterMs { source.lastSampleMs = last }
             broadcastEvent("samples", of: id, rows)
         }
-        sendRequest(id, source, .digests(most: Self.digestsMax)) { [self] in if let rows = $0 { broadcastEvent("digests", of: id, rows) } }
+        sendRequest(id, source, .digests(most: Self.digestsMax)) { [self] in if let rows = $0?.rows { broadcastEvent("digests", of: id, rows) } }
     }
 
     private func sendClusterSummary(onlyNews: Bool) {
@@ -133,7 +134,7 @@ import Telemetry
     }
 
     /// Encodes an event once, on the HTTP loop, and sends it to every dashboard. Source: html.spec.whatwg.org/multipage/server-sent-events.html.
-    private func broadcastEvent(_ name: String, _ document: @escaping @Sendable () -> JSONValueTree) {
+    private func broadcastEvent(_ name: String, _ document: @escaping @Sendable () -> JSON) {
         monitor.monitoredNode.clients.postToHTTPLoop { [dashboardMailboxes] _ in
             let bytes = Array("event: \(name)\ndata: ".utf8) + document().encodedBytes + [0x0a, 0x0a]
             for watcher in dashboardMailboxes { watcher.add(bytes) }

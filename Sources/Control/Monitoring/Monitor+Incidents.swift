@@ -1,6 +1,7 @@
 package import ClusterModel
 import Consensus
 import EventLoop
+package import JSONCoding
 import NodeConfig
 import NodeCore
 import NodeLogging
@@ -32,7 +33,7 @@ extension Monitor {
     }
 
     func publishAuditEvent(_ event: AuditLog.Event) {
-        guard let details = FlatJSON.members(of: Array(event.detailsJSON.utf8)), details[Incident.originNodeKey] == nil else { return }
+        guard let details = JSON.members(of: Array(event.detailsJSON.utf8)), details[Incident.originNodeKey] == nil else { return }
         eventCommand.enqueue(Incident(time: event.time, node: "\(context.id)", what: event.name, details: details))
         guard Incident.broadcastEvents.contains(event.name) else { return }
         let copy = MonitoringRequest.incident(time: event.time, what: event.name, details: event.detailsJSON)
@@ -70,14 +71,14 @@ extension Monitor {
     }
 
     /// Merges the nodes' responses to `MonitoringRequest.events` into one history. Safe to call on any thread.
-    package nonisolated static func historyJSON(_ answers: RowsByNode) -> JSONValueTree { Incident.historyJSON(incidents(in: answers)) }
-    package nonisolated static func historyRows(_ answers: RowsByNode) -> [[String?]] { Incident.historyRows(incidents(in: answers)) }
+    package nonisolated static func historyJSON(_ answers: RepliesByNode) -> JSON { Incident.historyJSON(incidents(in: answers)) }
+    package nonisolated static func historyRows(_ answers: RepliesByNode) -> [[String?]] { Incident.historyRows(incidents(in: answers)) }
 
-    private nonisolated static func incidents(in answers: RowsByNode) -> [Incident] {
-        answers.flatMap { node, rows in
-            (rows ?? []).compactMap { row -> Incident? in
+    private nonisolated static func incidents(in answers: RepliesByNode) -> [Incident] {
+        answers.flatMap { node, reply in
+            (reply?.rows ?? []).compactMap { row -> Incident? in
                 guard row.count >= 3, let time = row[0], let what = row[1], let details = row[2] else { return nil }
-                return Incident(time: time, node: "\(node)", what: what, details: FlatJSON.members(of: Array(details.utf8)) ?? [:])
+                return Incident(time: time, node: "\(node)", what: what, details: JSON.members(of: Array(details.utf8)) ?? [:])
             }
         }
 

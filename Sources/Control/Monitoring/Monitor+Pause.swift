@@ -20,8 +20,8 @@ extension Monitor {
         guard context.directory.state.failoverPausedFor != nil else { return pauseMismatches = [] }
         let isMaster: Bool = monitoredNode.report.isMaster
         for member in otherMembers where isMaster || member.id == monitoredNode.elections.leader {
-            makePeerClient(to: member).sendRequestAndClose(.monitoring(.report), milliseconds: Self.reportTimeoutMs) { [self] rows in
-                guard let report = rows.flatMap({ NodeReport(rows: $0) }), report.isMaster != isMaster, !report.isFailoverPaused else {
+            makePeerClient(to: member).sendRequestAndClose(.monitoring(.report), milliseconds: Self.reportTimeoutMs) { [self] reply in
+                guard let report = reply?.report, report.isMaster != isMaster, !report.isFailoverPaused else {
                     pauseMismatches.remove(member.id)
                     return
                 }

@@ -2,6 +2,7 @@ package import ClusterModel
 import Consensus
 import DataDirectory
 package import EventLoop
+import JSONCoding
 import LocalDatabase
 import NodeConfig
 package import NodeCore
@@ -14,8 +15,8 @@ package import Telemetry
 
 /// Collects this node's state and history, and queries the other nodes on demand.
 @LoopActor package final class Monitor {
-    /// Each node's response to a request. The rows are nil for a node that did not respond in time.
-    package typealias RowsByNode = [(node: NodeID, rows: [[String?]]?)]
+    /// Each node's response to a request. The reply is nil for a node that did not respond in time.
+    package typealias RepliesByNode = [(node: NodeID, reply: PeerReply?)]
 
     static let reportTimeoutMs = 1000
     static let tableTimeoutMs = 3000
@@ -37,10 +38,10 @@ package import Telemetry
     }
     package private(set) lazy var clusterSummaryFetcher = SingleFlight<ClusterSummary>(context.loop, restMs: 200) { [unowned self] done in
         queryAllMembers(.report, milliseconds: Self.reportTimeoutMs) { [self] answers in
-            done(makeClusterSummary(answers.filter { $0.node != context.id }.compactMap { $0.rows.flatMap { NodeReport(rows: $0) } }))
+            done(makeClusterSummary(answers.filter { $0.node != context.id }.compactMap { $0.reply?.report }))
         }
     }
-    package private(set) lazy var eventsFetcher = SingleFlight<RowsByNode>(context.loop, restMs: 100) { [unowned self] in
+    package private(set) lazy var eventsFetcher = SingleFlight<RepliesByNode>(context.loop, restMs: 100) { [unowned self] in
         queryAllMembers(.events, milliseconds: Self.reportTimeoutMs, $0)
     }
     package private(set) lazy var sessionsFetcher = makeTableFetcher(.sessions, SessionRow.columnNames)
@@ -105,45 +106,46 @@ package import Telemetry
     }
 
     /// Answers a monitoring request. `done` receives nil if it fails.
-    package func handleRequest(_ inquiry: MonitoringRequest, of asker: String, done: @escaping @LoopActor @Sendable ([[String?]]?) -> Void) {
+    package func handleRequest(_ inquiry: MonitoringRequest, of asker: String, done: @escaping @LoopActor @Sendable (PeerReply?) -> Void) {
         switch inquiry {
         case .report:
             var report = monitoredNode.report
             report.lastEventID = recentIncidents.last.map { $0.time + $0.name } ?? ""
-            done(report.wireRows)
-        case .samples(let afterMs): done(timeline.rows(afterMs: afterMs))
-        case .events: done(recentIncidents.map { [$0.time, $0.name, $0.detailsJSON] })
-        case .digests(let most): monitoredNode.clients.listDigests(most: most) { done($0) }
-        case .sessions: monitoredNode.clients.listSessions { done($0) }
-        case .pause(let master): done(monitoredNode.storePauseState(pausedFor: master) ? [] : nil)
-        case .acknowledge: done((try? CutOffAlarm(context).acknowledge()).map { $0 ? [["acknowledged"]] : [] })
+            done(.report(report))
+        case .samples(let afterMs): done(.rows(timeline.rows(afterMs: afterMs)))
+        case .events: done(.rows(recentIncidents.map { [$0.time, $0.name, $0.detailsJSON] }))
+        case .digests(let most): monitoredNode.clients.listDigests(most: most) { done(.rows($0)) }
+        case .sessions: monitoredNode.clients.listSessions { done(.rows($0)) }
+        case .pause(let master): done(monitoredNode.storePauseState(pausedFor: master) ? .rows([]) : nil)
+        case .acknowledge: done((try? CutOffAlarm(context).acknowledge()).map { .rows($0 ? [["acknowledged"]] : []) })
         case .incident(let time, let what, let details):
-            guard var fields = FlatJSON.members(of: Array(details.utf8)) else { return done(nil) }
+            guard var fields = JSON.members(of: Array(details.utf8)) else { return done(nil) }
             fields[Incident.originNodeKey] = asker
             AuditLog.shared.addEvent(what, fields.sorted { $0.key < $1.key }.map { ($0, $1) }, at: time)
-            done([])
+            done(.rows([]))
         }
     }
 
     // MARK: Other nodes
 
-    var otherMembers: [Member] { context.membership.configuration.members.filter { $0.id != context.id } }
+    var otherMembers: [Member] { context.membership.memberSet.members.filter { $0.id != context.id } }
 
     func makePeerClient(to member: Member) -> PeerClient { PeerClient(context, member.id, monitoredNode.elections.address(of: member).description) }
 
     func makeClusterSummary(_ others: [NodeReport]) -> ClusterSummary {
         ClusterSummary(
-            name: context.settings.cluster.name, context.membership.configuration, own: monitoredNode.report, others: others, sites: context.sites)
+            name: context.settings.cluster.name, context.membership.memberSet, own: monitoredNode.report, others: others, sites: context.sites)
     }
 
     /// Sends a request to every member, including this node. The responses are sorted by node ID.
-    package func queryAllMembers(_ inquiry: MonitoringRequest, milliseconds: Int? = nil, _ done: @escaping @LoopActor @Sendable (RowsByNode) -> Void)
-    {
+    package func queryAllMembers(
+        _ inquiry: MonitoringRequest, milliseconds: Int? = nil, _ done: @escaping @LoopActor @Sendable (RepliesByNode) -> Void
+    ) {
         let others = otherMembers
-        var answers: RowsByNode = []
-        let take: @LoopActor @Sendable (NodeID, [[String?]]?) -> Void = { node, rows in
+        var answers: RepliesByNode = []
+        let take: @LoopActor @Sendable (NodeID, PeerReply?) -> Void = { node, reply in
             guard !answers.contains(where: { $0.node == node }) else { return }
-            answers.append((node, rows))
+            answers.append((node, reply))
             if answers.count > others.count { done(answers.sorted { $0.node < $1.node }) }
         }
         for other in others {
@@ -161,8 +163,8 @@ package import Telemetry
         return SingleFlight(context.loop, restMs: 100) { [unowned self] done in
             queryAllMembers(inquiry) { answers in
                 done(
-                    answers.flatMap { node, rows in
-                        (rows ?? [missing]).filter { $0.count >= columns.count }.map { ["\(node)"] + $0.prefix(columns.count) }
+                    answers.flatMap { node, reply in
+                        (reply?.rows ?? [missing]).filter { $0.count >= columns.count }.map { ["\(node)"] + $0.prefix(columns.count) }
                     })
             }
         }

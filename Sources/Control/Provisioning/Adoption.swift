@@ -4,6 +4,7 @@ package import ClusterModel
 import DataDirectory
 import Digests
 import Glibc
+import JSONCoding
 import LocalDatabase
 import MariaDBServer
 import NodeConfig
@@ -43,7 +44,9 @@ package struct Adoption {
         if let line = file?.foreignDirectory(datadir: datadir) {
             throw CommandFailure("\(line.place): \(line.option.name) keeps files outside the data directory; move them there, and remove the line")
         }
-        var (options, dropped) = (file ?? OptionFile()).translated { options in
+        let changes: SettingChanges = SettingChanges(program: serverProgram, optionFile: defaultsFile.map(Installation.absolute))
+        let oldValues: [String: String] = changes.oldValues()
+        var (options, dropped) = (file ?? OptionFile()).translated(fullNames: Array(oldValues.keys)) { options in
             var settings = DatabaseSettings()
             settings.options = options
             settings.serverProgramPath = serverProgram
@@ -56,10 +59,10 @@ package struct Adoption {
             terminal.warn("the files of \(origin) are upgraded to \(Self.series(installed)), which --undo does not reverse")
             if isatty(STDIN_FILENO) == 1 { try terminal.confirm() }
         }
-        let changes: SettingChanges = SettingChanges(program: serverProgram, optionFile: defaultsFile.map(Installation.absolute))
-        let oldValues: [String: String] = changes.oldValues()
         // The server combines several lines of this option.
-        if options["optimizer_switch"] != nil { options["optimizer_switch"] = oldValues["optimizer_switch"] ?? options["optimizer_switch"] }
+        for name in options.keys where DatabaseOption.plainName(of: name) == "optimizer_switch" {
+            options[name] = oldValues["optimizer_switch"] ?? options[name]
+        }
         try recoverIfCrashed(datadir, options, oldValues, isOtherSeries: upgrades && written != nil)
         let changed: [String] = changes.lines(from: oldValues, to: options, data: data)
         try move(datadir, options: options, config: configPath)
@@ -73,7 +76,7 @@ package struct Adoption {
             try moveBack()
             throw CommandFailure("\(error.message)\nThe data directory is back at \(datadir).")
         }
-        let fields: [(String, JSONValueTree)] = [
+        let fields: [(String, JSON)] = [
             ("config", .text(configPath)), ("data", .text(data)), ("upgraded", .boolean(upgrades)), ("dropped", .list(dropped.map { .text($0) })),
             ("settings", .list(changed.map { .text($0) })),
         ]

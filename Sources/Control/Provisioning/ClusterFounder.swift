@@ -2,6 +2,7 @@ package import AdminClient
 import BackupRepository
 import ClusterModel
 import Digests
+import JSONCoding
 import JoinTokens
 package import NodeConfig
 import NodeLogging
@@ -41,6 +42,7 @@ package struct ClusterFounder {
         } catch { throw CommandFailure(error.description) }
         var inherited: Restoration.Inheritance =
             try restored.map { directory throws(CommandFailure) in try restoration.inheritance(of: directory) } ?? Restoration.Inheritance()
+        if clientEncryption != nil { inherited.cluster = inherited.cluster.filter { $0 != "tls.clients" } }
         let shared: ClusterConfiguration = inherited.takeRepository()
         let accounts: InitialAccounts? = user.map { InitialAccounts(administrator: $0, password: password ?? generatedPassword) }
         if let restored, let user, let accounts { try restoration.add(accounts, named: user, to: restored) }
@@ -62,12 +64,12 @@ package struct ClusterFounder {
             user.map { "The administrator's account is \($0)." + (passwordPath.map { " Its password is in \($0)." } ?? "") }
             ?? "The former accounts have their passwords of that moment."
         let paragraphs: [[String]] = [
-            restored.map { $0.report + ["The configuration is that of the base backup, so repeat any later ddbnode config set."] } ?? [],
+            restored?.report ?? [],
             ["The configuration is in \(installation.configPath), and the data in \(installation.dataPath)."],
             hasStarted ? ["The cluster \(name) runs, with this node as its master."] : installation.startInstructions, [account] + login,
             TokenClient.instructions(token: "\(token)", expiry: expiry),
         ]
-        let fields: [(String, JSONValueTree)] = [
+        let fields: [(String, JSON)] = [
             ("cluster", .text(name)), ("started", .boolean(hasStarted)), ("administrator", .text(user)), ("password_file", .text(passwordPath)),
             ("token", .text("\(token)")), ("token_id", .text(token.id)), ("token_expires", .text(expiry)),
         ]

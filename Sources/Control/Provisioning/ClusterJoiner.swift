@@ -2,10 +2,12 @@ import AdminAPI
 package import AdminClient
 import ClusterModel
 import Glibc
+import JSONCoding
 package import JoinTokens
 import Maintenance
 import NodeConfig
 import NodeLogging
+import Release030Commands
 import Replication
 import Telemetry
 
@@ -30,9 +32,6 @@ package struct ClusterJoiner {
         if let refusal = Self.refusal(of: grant, serverVersion: serverVersion, unixTimeMs: Int(WallClock.unixTimeMs())) {
             throw CommandFailure(refusal)
         }
-        guard installation.votes || grant.layers != nil else {
-            throw CommandFailure("ddbnode \(grant.version) gives every slave a vote; upgrade the cluster first")
-        }
         let problems: [String] = ReachabilityCheck(installation: installation, issuer: token.issuer, secret: grant.secret).problems(terminal)
         guard problems.isEmpty || installation.replacesFiles else {
             let advice: String = "Open the node port in both directions, or give another address with --listen. --force joins anyway."
@@ -42,7 +41,7 @@ package struct ClusterJoiner {
         var leading = ConfigurationText()
         leading.set("role", (installation.isWitness ? NodeKind.witness : .slave).rawValue)
         leading.set("master", grant.master == installation.address ? token.issuer : grant.master)
-        let shared: ClusterConfiguration = grant.layers.flatMap { ClusterConfiguration(text: $0.cluster) } ?? .init()
+        let shared: ClusterConfiguration = grant.layers.flatMap { ClusterConfiguration(releasedText: $0.cluster) } ?? .init()
         let hasOwnBackups: Bool = !installation.isWitness && shared[ClusterKeys.repository] == nil
         var configuration = installation.configuration(leading, cluster: token.clusterName, options: grant.layers?.options ?? grant.databaseOptions)
         configuration.inherit(
@@ -55,7 +54,7 @@ package struct ClusterJoiner {
         installation.warnAboutRepository(settings.backup, terminal)
         let cluster = try installation.start(terminal)
         let outcome = cluster.map { ["This machine is node \($0.reportedBy) of the cluster \($0.name).", ""] + StatusScreen.lines($0) }
-        let fields: [(String, JSONValueTree)] = [
+        let fields: [(String, JSON)] = [
             ("cluster", .text(token.clusterName)), ("started", .boolean(cluster != nil)), ("node", .number(cluster?.reportedBy)),
         ]
         terminal.result(

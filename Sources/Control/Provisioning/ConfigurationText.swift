@@ -1,3 +1,4 @@
+import JSONCoding
 import Telemetry
 
 /// The text of a `node.json` that is being composed.
@@ -26,7 +27,7 @@ struct ConfigurationText {
 
     private static func path(_ key: String) -> [String] { key.split(separator: ".").map(String.init) }
 
-    private static func quoted(_ text: String) -> String { JSONValueTree.text(text).encodedText }
+    private static func quoted(_ text: String) -> String { JSON.text(text).encodedText }
 
     var text: String {
         let isDefault: ((path: [String], value: String)) -> Bool = { $0.path.first == "defaults" }

@@ -3,6 +3,7 @@ import ClusterModel
 import Console
 import DataDirectory
 import Glibc
+import JSONCoding
 package import JoinTokens
 import NodeConfig
 import SystemIO
@@ -46,7 +47,7 @@ package struct GatewayJoiner {
         let (key, members): (String, [String]) = try Self.fetchKey(token, terminal)
         var text: ConfigurationText = ConfigurationText()
         text.set("role", NodeKind.gateway.rawValue)
-        text.set("peers", json: JSONValueTree.list(members.map { .text($0) }).encodedText)
+        text.set("peers", json: JSON.list(members.map { .text($0) }).encodedText)
         text.set("data", installation.dataPath)
         text.set("cluster.name", token.clusterName)
         text.set("gateway.keyFile", keyPath)

@@ -5,6 +5,7 @@ package import ClusterModel
 import Console
 import DataDirectory
 import Glibc
+import JSONCoding
 import JoinTokens
 import Maintenance
 import MariaDBServer
@@ -279,7 +280,7 @@ package struct Installation {
         return [reason, "", "  " + (isService ? "systemctl enable --now ddbnode" : "\(asUser)ddbnode --config \(shellWord(configPath))")]
     }
 
-    var json: [(String, JSONValueTree)] {
+    var json: [(String, JSON)] {
         [("config", .text(configPath)), ("data", .text(dataPath)), ("address", .text("\(address)")), ("mysql", .text(sqlAddress?.description))]
     }
 }

@@ -82,8 +82,10 @@ struct OptionFile {
 
     /// Returns the options that a node accepts, and a message for each line that is dropped.
     ///
-    /// - Parameter rejection: returns the installed server's complaint about options, if it has one.
-    func translated(rejection: ([DatabaseOption]) -> String?) -> (options: [String: String], dropped: [String]) {
+    /// - Parameters:
+    ///   - rejection: returns the installed server's complaint about options, if it has one.
+    ///   - fullNames: the server's options, by which abbreviations are resolved.
+    func translated(fullNames: [String] = [], rejection: ([DatabaseOption]) -> String?) -> (options: [String: String], dropped: [String]) {
         var kept: [Line] = []
         var dropped: [String] = []
         for line in lines {
@@ -95,13 +97,21 @@ struct OptionFile {
         let plugins = kept.map(\.option).filter { $0.name.hasPrefix("plugin_") }
         let hasRejected = rejection(kept.map(\.option)) != nil
         var options: [String: String] = [:]
+        var spellings: [String: String] = [:]
         for line in kept {
             let name = line.option.name
             let value = line.option.value
             if hasRejected, let reason = rejection((name.hasPrefix("plugin_") ? [] : plugins) + [line.option]) {
                 dropped.append("\(line.place): \(name) was dropped: \(reason)")
             } else {
-                options[name] = name == "plugin_load_add" ? [options[name], value].compactMap(\.self).joined(separator: ";") : value
+                let plain: String = line.option.plainName
+                let candidates: Set<String> = Set(fullNames.filter { $0.hasPrefix(plain) }.map(DatabaseOption.plainName(of:)))
+                let option: String = candidates.count == 1 ? candidates.first ?? plain : plain
+                let former: String? = spellings.updateValue(name, forKey: option).flatMap { options.removeValue(forKey: $0) }
+                // An empty line of these options resets the list.
+                let isAdded: Bool =
+                    DatabaseOption.additiveNames.contains(option) && option != "optimizer_switch" && !value.isEmpty && former?.isEmpty == false
+                options[name] = isAdded ? (former ?? "") + (option == "plugin_load_add" ? ";" : ",") + value : value
             }
         }
         return (options, dropped)

@@ -4,10 +4,11 @@ import BlockingClient
 import ClusterModel
 import Digests
 import Glibc
+package import JSONCoding
 package import NodeConfig
 package import Restore
 import SystemIO
-package import Telemetry
+import Telemetry
 
 /// Restores a data directory, and derives a node's settings from it.
 package struct Restoration {
@@ -17,6 +18,7 @@ package struct Restoration {
         /// Each value is JSON.
         var settings: [String: String] = [:]
         var files: [String: [UInt8]] = [:]
+        var cluster: ClusterConfiguration = ClusterConfiguration()
 
         /// Moves the repository into the cluster's configuration, as `ddbnode backup enable` would have stored it.
         mutating func takeRepository() -> ClusterConfiguration {
@@ -25,11 +27,11 @@ package struct Restoration {
                 let text: String? = settings.removeValue(forKey: key).flatMap(Restoration.text(inJSON:))
                 if let value = files.removeValue(forKey: key).map(Digests.base64) ?? text { values[key] = value }
             }
-            return ClusterConfiguration(values, at: ClusterConfiguration.Stamp(version: 1, author: "init"))
+            return ClusterConfiguration(entries: cluster.setting(values, author: "init").entries)
         }
     }
 
-    private static func text(inJSON json: String) -> String? { FlatJSON.members(of: Array("{\"value\": \(json)}".utf8))?["value"] }
+    private static func text(inJSON json: String) -> String? { JSON.members(of: Array("{\"value\": \(json)}".utf8))?["value"] }
 
     /// The keys that say how to reach a repository. The former cluster's values may name a store or files that are gone.
     private static let accessKeys: [String] = [
@@ -118,6 +120,13 @@ package struct Restoration {
             (NodeSettings.sharedKeys.contains(key) || ClusterKeys.isSettable(key)) && !Self.accessKeys.contains(key)
                 && key != ClusterKeys.preferredSite && !(directory.isClone && key.hasPrefix("backup."))
         }
+        inherited.cluster = directory.configuration.filter { key in
+            ClusterKeys.isSettable(key) && key != ClusterKeys.preferredSite && !(directory.isClone && key.hasPrefix("backup."))
+                && !ClusterKeys.sizingOptions.contains(ClusterKeys.option(in: key) ?? "")
+        }
+        // The base backup does not tell the cluster's options from the node's own.
+        let clusterOptions: [String] = inherited.cluster.keys.compactMap { ClusterKeys.option(in: ClusterKeys.normalized($0)) }
+        inherited.options = inherited.options.filter { !clusterOptions.contains(DatabaseOption.plainName(of: $0.key)) }
         guard !directory.isClone else { return inherited }
         var given: NodeSettings = NodeSettings(role: .master)
         given.backup = absoluteSettings
@@ -133,7 +142,7 @@ package struct Restoration {
         if inherited.settings["backup.repository"]?.hasPrefix("\"s3://") == true, inherited.files["backup.secretKeyFile"] == nil,
             let keys = backup.lastingKeys(in: ProcessEnvironment.all)
         {
-            inherited.settings["backup.accessKeyId"] = JSONValueTree.text(keys.id).encodedText
+            inherited.settings["backup.accessKeyId"] = JSON.text(keys.id).encodedText
             inherited.files["backup.secretKeyFile"] = Array((keys.secret + "\n").utf8)
         }
         return inherited
@@ -158,7 +167,7 @@ extension RestoredDirectory {
             + (isClone ? ["This is a clone: it cannot write to the repository, and its event scheduler is off."] : [])
     }
 
-    package var json: [(String, JSONValueTree)] {
+    package var json: [(String, JSON)] {
         [
             ("history", .text(history)), ("base", .text(base)), ("position", .text(position)), ("time", .text(time)),
             ("notes", .list(notes.map { .text($0) })),

@@ -20,7 +20,7 @@ struct SettingChanges {
     func lines(from old: [String: String], to options: [String: String], data: String) -> [String] {
         var node: PrivateServerOptions = PrivateServerOptions(directory: data, serverID: 1, role: .master)
         node.program = program
-        node.operatorSettings = options.map(ServerSetting.init)
+        node.operatorSettings = options.sorted(by: <).map(ServerSetting.init)
         var new: [String: String] = (try? OptionCheck.effectiveValues(ofNode: node)) ?? [:]
         let origin: String = optionFile ?? "this machine's default option files"
         guard !old.isEmpty, !new.isEmpty else {

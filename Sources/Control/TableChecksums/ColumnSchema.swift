@@ -1,7 +1,7 @@
 import ClusterModel
 
 /// The attributes of a column that are needed to compare its values.
-package struct ColumnSchema: Hashable, Sendable {
+package struct ColumnSchema: Hashable, Codable, Sendable {
     package let name: String
     /// MariaDB's `data_type`, in lower case: `int`, `varchar`, …
     package let type: String

@@ -1,11 +1,11 @@
 /// The key of a row, as one string per column. Text and binary values are hex-encoded.
-package struct Key: Hashable, Sendable {
+package struct Key: Hashable, Codable, Sendable {
     package let columnValues: [String]
     package init(_ parts: [String]) { self.columnValues = parts }
 }
 
 /// A range of row keys. A nil bound means that the range is open at that end.
-package struct KeyRange: Hashable, Sendable {
+package struct KeyRange: Hashable, Codable, Sendable {
     package var exclusiveStart: Key?
     package var inclusiveEnd: Key?
 

@@ -70,3 +70,8 @@ package struct KnownDifferences: Hashable, Sendable {
         }
     }
 }
+
+extension KnownDifferences: TextCodable {
+    package init?(wireText: String) { self.init(text: wireText) }
+    package var wireText: String { serialized }
+}

@@ -1,7 +1,7 @@
 import ClusterModel
 
 /// The name of an object to compare: a table, a view, a sequence or, if `table` is nil, a database.
-package struct TableName: Hashable, Sendable, Comparable, CustomStringConvertible {
+package struct TableName: Hashable, Codable, Sendable, Comparable, CustomStringConvertible {
     package let database: String
     package let table: String?
 

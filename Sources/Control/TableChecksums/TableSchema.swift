@@ -1,6 +1,6 @@
 /// A table's schema on one node, and the metadata needed to compare its rows.
-package struct TableSchema: Hashable, Sendable {
-    package enum Kind: String, Sendable {
+package struct TableSchema: Hashable, Codable, Sendable {
+    package enum Kind: String, Codable, Sendable {
         case database = "DATABASE"
         case table = "BASE TABLE"
         case versioned = "SYSTEM VERSIONED"

@@ -1,10 +1,15 @@
 package import ClusterModel
 
-/// A node's response to a `VerifyRequest`, as rows of fields.
-package struct VerifyReply: Hashable, Sendable {
+/// A node's response to a `VerifyRequest`.
+package struct VerifyReply: Hashable, Codable, Sendable {
+    /// The result of the request's query.
     package let rows: [[String?]]
+    /// In a reply to `readSchema`: the schema, if the table exists, and the sequence number of the last transaction that the node had applied.
+    package private(set) var schema: TableSchema?, appliedSequence: UInt64 = 0
 
     package init(rows: [[String?]]) { self.rows = rows }
+
+    package init(_ schema: TableSchema?, sequence: UInt64) { (rows, self.schema, appliedSequence) = ([], schema, sequence) }
 
     package static let empty = VerifyReply(rows: [])
 
@@ -47,40 +52,4 @@ package struct VerifyReply: Hashable, Sendable {
         }
     }
 
-    // MARK: Table schemas
-
-    /// Encodes a table's schema. The first row has the kind, engine, transaction support, index, CREATE statement and `sequence`.
-    /// One row per column follows, marked `c`, and then one row per key column, marked `k`.
-    package init(_ shape: TableSchema?, sequence: UInt64) {
-        guard let shape else {
-            rows = [[nil, nil, nil, nil, nil, String(sequence)]]
-            return
-        }
-        let head = [
-            shape.kind.rawValue, shape.engine, shape.isTransactional ? "1" : "0", shape.chunkIndexName, shape.createStatement, String(sequence),
-        ]
-        rows =
-            [head]
-            + [("c", shape.columns), ("k", shape.keyColumns)].flatMap { mark, columns in
-                columns.map { [mark, $0.name, $0.type, $0.characterSet, $0.collation] }
-            }
-    }
-
-    /// In a reply to `readSchema`, the table's schema, or nil if the table does not exist.
-    package var schema: TableSchema? {
-        guard let kind = firstRowField(0).flatMap(TableSchema.Kind.init(rawValue:)), firstRow.count == 6 else { return nil }
-        func columns(_ mark: String) -> [ColumnSchema] {
-            rows.dropFirst().compactMap { row in
-                guard row.count == 5, row[0] == mark, let name = row[1], let type = row[2] else { return nil }
-                return ColumnSchema(name: name, type: type, characterSet: row[3], collation: row[4])
-            }
-        }
-        return TableSchema(
-            kind: kind, definition: firstRowField(4) ?? "", engine: firstRowField(1) ?? "", isTransactional: firstRowField(2) == "1",
-            columns: columns("c"),
-            index: firstRowField(3) ?? "", key: columns("k"))
-    }
-
-    /// The sequence number of the last transaction that the node had applied when it reported the schema.
-    package var appliedSequence: UInt64 { firstRowField(5).flatMap { UInt64($0) } ?? 0 }
 }

@@ -1,4 +1,5 @@
 package import ClusterModel
+package import JSONCoding
 
 /// The result of `.cluster`. Its rows have a node, a name and a value, and the node is NULL for the cluster as a whole.
 package struct ClusterOverview: Equatable, Sendable {
@@ -15,6 +16,8 @@ package struct ClusterOverview: Equatable, Sendable {
         package var site: String = ""
         /// Whether the node is meant to have no vote.
         package var isNonVoter: Bool = false
+        /// It is empty unless both this node and the one that answered announce features.
+        package var features: [Feature] = []
         /// A phrase that follows "node N".
         package var problem: String?
         package var applied: Position?
@@ -35,8 +38,8 @@ package struct ClusterOverview: Equatable, Sendable {
         /// Whether the node does its share of the work: it serves as master, votes as witness, or replicates with little lag.
         package var isWorking: Bool { state?.isWorking == true && isServing && (isMaster || isWitness || lagMs.map { $0 <= 5000 } == true) }
 
-        fileprivate var fields: [(String, JSONValueTree)] {
-            func text(_ value: String) -> JSONValueTree { .text(value.isEmpty ? nil : value) }
+        fileprivate var fields: [(String, JSON)] {
+            func text(_ value: String) -> JSON { .text(value.isEmpty ? nil : value) }
             return [
                 ("address", .text(address)), ("role", .text(role)), ("state", .text(state?.description ?? "unreachable")), ("votes", .boolean(votes)),
                 ("serving", .boolean(isServing)), ("problem", .text(problem)), ("applied", .text(applied?.description)), ("lag_ms", .number(lagMs)),
@@ -44,6 +47,7 @@ package struct ClusterOverview: Equatable, Sendable {
                 ("started_at_ms", .number(startedAtUnixMs)), ("version", text(version)), ("database_version", text(databaseVersion)),
                 ("mysql", text(mysqlAddress)), ("health", text(health)), ("progress", text(progress)), ("linked", .boolean(isLinked)),
                 ("master_port", text(masterPortAddress)), ("site", text(site)), ("non_voter", .boolean(isNonVoter)),
+                ("features", text(features.map(\.rawValue).joined(separator: " "))),
             ]
         }
 
@@ -71,6 +75,7 @@ package struct ClusterOverview: Equatable, Sendable {
             masterPortAddress = values["master_port"] ?? ""
             site = values["site"] ?? ""
             isNonVoter = values["non_voter"] == "true"
+            features = (values["features"] ?? "").split(separator: " ").map { Feature(rawValue: String($0)) }
         }
     }
 
@@ -117,7 +122,7 @@ package struct ClusterOverview: Equatable, Sendable {
     private static let healthNames: [ClusterSummary.HealthLevel: String] = [.well: "healthy", .warning: "degraded", .critical: "unavailable"]
     package var healthName: String { Self.healthNames[level] ?? "" }
 
-    private var fields: [(String, JSONValueTree)] {
+    private var fields: [(String, JSON)] {
         [
             ("cluster", .text(name)), ("health", .text(healthName)), ("verdict", .text(verdict)), ("master", .number(master?.id)),
             ("failures_tolerated", .number(failuresTolerated)), ("failover_paused", .boolean(isFailoverPaused)), ("reported_by", .number(reportedBy)),
@@ -126,7 +131,7 @@ package struct ClusterOverview: Equatable, Sendable {
         ]
     }
 
-    package var json: JSONValueTree {
+    package var json: JSON {
         .object(
             fields + [
                 ("nodes", .list(members.map { .object([("id", .number($0.id))] + $0.fields) })),
@@ -137,7 +142,7 @@ package struct ClusterOverview: Equatable, Sendable {
     /// Remarks for an operator that do not affect the cluster's health.
     package var notes: [String] { settingsNotes.map { $0.message + " " + $0.advice } + [preferenceNote, lostSiteNote].compactMap(\.self) }
 
-    var adviceFields: [(String, JSONValueTree)] { [("notes", .list(notes.map { .text($0) })), ("sites", .list(siteLosses.map(\.json)))] }
+    var adviceFields: [(String, JSON)] { [("notes", .list(notes.map { .text($0) })), ("sites", .list(siteLosses.map(\.json)))] }
 
     package var rows: [[String?]] {
         fields.map { [nil, $0, $1.scalarText] } + members.flatMap { member in member.fields.map { ["\(member.id)", $0, $1.scalarText] } }

@@ -1,5 +1,6 @@
 import ClusterModel
 package import Consensus
+package import JSONCoding
 
 /// The reports of all reachable nodes, and the cluster health that follows from them.
 package struct ClusterSummary: Sendable {
@@ -10,49 +11,49 @@ package struct ClusterSummary: Sendable {
     private static let silenceThresholdMs = 750
 
     private let clusterName: String
-    private let configuration: Configuration
+    private let memberSet: MemberSet
     private let sites: SiteMap
     private let localReport: NodeReport
     private let reports: [NodeReport]
 
     /// - Parameter others: the reports of the other nodes that responded.
-    package init(name: String, _ configuration: Configuration, own: NodeReport, others: [NodeReport], sites: SiteMap = SiteMap()) {
+    package init(name: String, _ memberSet: MemberSet, own: NodeReport, others: [NodeReport], sites: SiteMap = SiteMap()) {
         self.sites = sites
         self.clusterName = name
-        self.configuration = configuration
+        self.memberSet = memberSet
         self.localReport = own
         reports = [own] + others
     }
 
     /// The master's report. A deposed master may still claim the role, so the claim with the highest epoch is used.
     private var masterReport: NodeReport? { reports.filter(\.isMaster).max { $0.epoch < $1.epoch } }
-    private var memberIDs: [Int] { Set(configuration.members.map { Int($0.id.rawValue) } + [localReport.id]).sorted() }
+    private var memberIDs: [Int] { Set(memberSet.members.map { Int($0.id.rawValue) } + [localReport.id]).sorted() }
     private func report(_ id: Int) -> NodeReport? { reports.first { $0.id == id } }
 
     private func isLinked(_ id: Int) -> Bool { masterReport?.linkedNodeIDs.split(separator: " ").contains("\(id)") == true }
 
     /// A node can have the list without itself before a master has refused it.
     private var isRemoved: Bool {
-        localReport.state == .removed || configuration.isKnown && !configuration.members.contains { $0.id.rawValue == localReport.id }
+        localReport.state == .removed || memberSet.isKnown && !memberSet.members.contains { $0.id.rawValue == localReport.id }
     }
 
     /// Whether no node that answers hears a master, and they are too few to elect one. A node that is no member cannot know that.
     private var isMajorityLost: Bool {
-        guard configuration.isKnown, !isRemoved, localReport.state != .copy else { return false }
+        guard memberSet.isKnown, !isRemoved, localReport.state != .copy else { return false }
         return masterReport == nil && !reports.contains { $0.isInContactWithMaster || $0.state == .takingOver }
-            && configuration.voters.count { report(Int($0.rawValue)) != nil } < configuration.majoritySize
+            && memberSet.voters.count { report(Int($0.rawValue)) != nil } < memberSet.majoritySize
     }
 
     package var healthVerdict: (level: HealthLevel, explanation: String) {
         if isRemoved { return (.critical, "This node was removed from the cluster, and knows nothing of it: ask another.") }
         if localReport.state == .copy { return (.critical, "This node is a copy of a member, and knows nothing of the cluster: ask another.") }
-        let reached = configuration.voters.count { report(Int($0.rawValue)) != nil }
+        let reached = memberSet.voters.count { report(Int($0.rawValue)) != nil }
         guard let masterReport else {
             if let next = reports.first(where: { $0.state == .takingOver }) { return (.critical, "Writes wait: node \(next.id) takes over.") }
             if reports.contains(where: \.isInContactWithMaster) {
                 return (.critical, "The master does not answer this node, but was heard a moment ago.")
             }
-            if reached < configuration.majoritySize {
+            if reached < memberSet.majoritySize {
                 return (.critical, "No writes through this node: it is cut off from the others, or they are down.")
             }
             if reports.contains(where: \.isFailoverPaused) { return (.critical, "Writes have stopped: there is no master, and failover is paused.") }
@@ -95,7 +96,7 @@ package struct ClusterSummary: Sendable {
 
     package var overview: ClusterOverview {
         let members = memberIDs.map { id in
-            let member = configuration.members.first { $0.id.rawValue == id }
+            let member = memberSet.members.first { $0.id.rawValue == id }
             var node = ClusterOverview.Member(id: id, address: member?.address.description ?? "-")
             node.votes = member.map { $0.kind != .learner } ?? false
             node.problem = problem(of: id)
@@ -111,6 +112,7 @@ package struct ClusterSummary: Sendable {
             node.lagMs = report.lagMs
             node.clientCount = report.clientCount
             node.version = report.version
+            node.features = report.features
             node.databaseVersion = report.databaseVersion
             node.mysqlAddress = report.mysqlAddress
             node.masterPortAddress = report.masterPortAddress
@@ -130,7 +132,7 @@ package struct ClusterSummary: Sendable {
         overview.hasAutomaticFailover = masterReport?.hasAutomaticFailover ?? false
         overview.requiredCopies = masterReport?.requiredCopies
         overview.isMajorityLost = isMajorityLost
-        overview.acks = configuration.policy.acks.last
+        overview.acks = memberSet.policy.acks.last
         overview.preferredSite = sites.preferredSite
         overview.settingsNotes = SettingsSummary.notes(reports)
         return overview
@@ -139,7 +141,7 @@ package struct ClusterSummary: Sendable {
     /// Returns the summary as JSON, with Patroni's field names where they exist.
     /// - Parameter isForOperator: whether to include the nodes' health messages, which may name tables, files and errors, and the gateways'
     ///   addresses and key IDs.
-    package func json(isForOperator: Bool) -> JSONValueTree {
+    package func json(isForOperator: Bool) -> JSON {
         let verdict = healthVerdict
         let overview: ClusterOverview = overview
         return .object(
@@ -152,13 +154,13 @@ package struct ClusterSummary: Sendable {
             ] + overview.adviceFields)
     }
 
-    private func siteFields(_ member: ClusterOverview.Member?) -> [(String, JSONValueTree)] {
+    private func siteFields(_ member: ClusterOverview.Member?) -> [(String, JSON)] {
         [("site", .text(member?.site)), ("non_voter", .boolean(member?.isNonVoter ?? false))]
     }
 
-    private func memberJSONFields(_ id: Int, _ isForOperator: Bool) -> [(String, JSONValueTree)] {
-        let address = configuration.members.first { $0.id.rawValue == id }?.address.description
-        var members: [(String, JSONValueTree)] = [("name", .text("\(id)")), ("address", .text(address)), ("problem", .text(problem(of: id)))]
+    private func memberJSONFields(_ id: Int, _ isForOperator: Bool) -> [(String, JSON)] {
+        let address = memberSet.members.first { $0.id.rawValue == id }?.address.description
+        var members: [(String, JSON)] = [("name", .text("\(id)")), ("address", .text(address)), ("problem", .text(problem(of: id)))]
         guard let node = report(id) else { return members + [("role", .text("unknown")), ("state", .text("unreachable"))] }
         let drivers = NodeAddress(node.mysqlAddress)
         members += [

@@ -1,5 +1,7 @@
+import JSONCoding
+
 /// A gateway as the master lists it.
-package struct GatewayStatus: Equatable, Sendable {
+package struct GatewayStatus: Equatable, Codable, Sendable {
     /// The gateway's host name, and its address as the master sees it.
     package var name: String, address: String
     /// Empty if the cluster has no secret.
@@ -16,16 +18,16 @@ package struct GatewayStatus: Equatable, Sendable {
     }
 
     /// New fields must be appended.
-    var row: [String?] { [name, address, keyID, version, "\(clientCount)"] }
+    package var row: [String?] { [name, address, keyID, version, "\(clientCount)"] }
 
-    init?(row: [String?]) {
+    package init?(row: [String?]) {
         let fields: [String] = row.map { $0 ?? "" }
         guard fields.count >= 5, let clientCount = Int(fields[4]) else { return nil }
         self.init(name: fields[0], address: fields[1], keyID: fields[2], version: fields[3], clientCount: clientCount)
     }
 
-    func json(isForOperator: Bool) -> JSONValueTree {
-        let common: [(String, JSONValueTree)] = [("name", .text(name)), ("version", .text(version)), ("clients", .number(clientCount))]
+    func json(isForOperator: Bool) -> JSON {
+        let common: [(String, JSON)] = [("name", .text(name)), ("version", .text(version)), ("clients", .number(clientCount))]
         return .object(common + (isForOperator ? [("address", .text(address)), ("key", .text(keyID.isEmpty ? nil : keyID))] : []))
     }
 }

@@ -1,4 +1,5 @@
 import ClusterModel
+package import JSONCoding
 
 /// An event from a node's audit log.
 package struct Incident: Hashable, Sendable {
@@ -28,9 +29,9 @@ package struct Incident: Hashable, Sendable {
 
     private var sortedDetails: [(key: String, value: String)] { details.filter { $0.key != "summary" }.sorted { $0.key < $1.key } }
 
-    package var json: JSONValueTree { json(summary) }
+    package var json: JSON { json(summary) }
 
-    private func json(_ summary: String) -> JSONValueTree {
+    private func json(_ summary: String) -> JSON {
         .object([
             ("time", .text(time)), ("node", .number(Int(node))), ("event", .text(eventName)), ("summary", .text(summary)),
             ("details", .object(sortedDetails.map { ($0, .text($1)) })),
@@ -47,7 +48,7 @@ package struct Incident: Hashable, Sendable {
         return all.map { ($0, ([$0] + (costs[$0] ?? [])).map(\.summary).joined(separator: "; ")) }
     }
 
-    package static func historyJSON(_ incidents: [Incident]) -> JSONValueTree { .list(history(incidents).map { $0.json($1) }) }
+    package static func historyJSON(_ incidents: [Incident]) -> JSON { .list(history(incidents).map { $0.json($1) }) }
 
     package static let columnNames: [String] = ["time", "node", "event", "summary", "details"]
 
@@ -55,7 +56,7 @@ package struct Incident: Hashable, Sendable {
         history(incidents).map { incident, summary in
             [
                 incident.time, incident.node, incident.eventName, summary,
-                JSONValueTree.object(incident.sortedDetails.map { ($0, .text($1)) }).encodedText,
+                JSON.object(incident.sortedDetails.map { ($0, .text($1)) }).encodedText,
             ]
         }
     }

@@ -14,11 +14,11 @@ package struct Redundancy {
     /// - Parameters:
     ///   - copies: the number of nodes that must hold a commit.
     ///   - inSync: the nodes that the witness would vote for, if there is a witness.
-    package func failuresTolerated(in configuration: Configuration, copies: Int, inSync: [NodeID]? = nil) -> Int {
+    package func failuresTolerated(in memberSet: MemberSet, copies: Int, inSync: [NodeID]? = nil) -> Int {
         // A vote must be stored.
-        let voters = reachableNodes.count { configuration.voters.contains($0.id) && $0.state != .diskStalled }
-        let heirs = reachableNodes.count { (inSync ?? configuration.dataVoters).contains($0.id) && $0.state.isReplicating }
+        let voters = reachableNodes.count { memberSet.voters.contains($0.id) && $0.state != .diskStalled }
+        let heirs = reachableNodes.count { (inSync ?? memberSet.dataVoters).contains($0.id) && $0.state.isReplicating }
         // With a witness, a master can commit without a slave.
-        return max(0, min(voters - configuration.majoritySize, heirs + 1 - (configuration.witness == nil ? copies : 1)))
+        return max(0, min(voters - memberSet.majoritySize, heirs + 1 - (memberSet.witness == nil ? copies : 1)))
     }
 }

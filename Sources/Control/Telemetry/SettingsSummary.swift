@@ -21,7 +21,7 @@ package struct SettingsNote: Equatable, Sendable {
 }
 
 /// The part of a node's report that concerns its configuration.
-package struct SettingsSummary: Equatable, Sendable {
+package struct SettingsSummary: Equatable, Codable, Sendable {
     /// The keys that wait for a restart, those in which the node overrides the cluster, and those whose cluster value it cannot use.
     package var pendingKeys: [String] = [], overriddenKeys: [String] = [], unusableKeys: [String] = []
     package var isReloadRefused: Bool = false
@@ -29,20 +29,6 @@ package struct SettingsSummary: Equatable, Sendable {
     package var sharedValues: [String: String] = [:]
 
     package init() {}
-
-    var rows: [[String?]] {
-        let lists: [String?] = [pendingKeys, overriddenKeys, unusableKeys].map { $0.joined(separator: " ") }
-        return [["settings", "\(isReloadRefused)"] + lists] + sharedValues.sorted(by: <).map { ["setting", $0, $1] }
-    }
-
-    /// Returns nil for the report of a release that has no summary.
-    init?(rows: some Collection<[String?]>) {
-        guard let head = rows.first(where: { $0.first == "settings" && $0.count >= 5 }) else { return nil }
-        let lists: [[String]] = head[2...].map { ($0 ?? "").split(separator: " ").map(String.init) }
-        isReloadRefused = head[1] == "true"
-        (pendingKeys, overriddenKeys, unusableKeys) = (lists[0], lists[1], lists[2])
-        for row in rows where row.first == "setting" && row.count >= 3 { sharedValues[row[1] ?? ""] = row[2] }
-    }
 
     static func notes(_ reports: [NodeReport]) -> [SettingsNote] {
         let nodes: [(id: Int, settings: SettingsSummary)] = reports.sorted { $0.id < $1.id }.compactMap { report in

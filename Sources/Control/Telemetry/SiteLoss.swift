@@ -1,3 +1,5 @@
+package import JSONCoding
+
 /// The consequences of losing all nodes of one site now.
 package struct SiteLoss: Equatable, Sendable {
     package let site: String
@@ -24,7 +26,7 @@ package struct SiteLoss: Equatable, Sendable {
         return "If site \(site) is lost, \(writesContinue ? "writes go on" : "writes stop until an operator acts"). \(loss)"
     }
 
-    package var json: JSONValueTree {
+    package var json: JSON {
         .object([
             ("name", .text(site)), ("writes_continue", .boolean(writesContinue)), ("may_lose_writes", .boolean(mayLoseWrites)),
             ("if_lost", .text(sentence)),

@@ -1,6 +1,8 @@
+import StatementGate
+
 /// A name, a string, a word or one other byte of a statement that a server has printed, with the blanks before it.
 ///
-/// Unlike the gate's lexer, this keeps every byte, so that a statement can be edited and put together again. The
+/// The gate's lexer finds its end. Unlike the gate's tokens, these keep every byte, so that a statement can be edited and put together again. The
 /// session that printed it must quote names with backquotes.
 package struct DDLToken: Equatable, Sendable {
     package var blanks: [UInt8]
@@ -33,7 +35,7 @@ package struct DDLToken: Equatable, Sendable {
         var depth: Int = outer
         var index: Int = 0
         while let start = bytes[index...].firstIndex(where: { $0 != 0x20 && $0 != 0x0A }) {
-            let end: Int = endOfToken(at: start, in: bytes)
+            let end: Int = endOfPrintedToken(at: start, in: bytes)
             if bytes[start] == UInt8(ascii: ")") { depth -= 1 }
             tokens.append(DDLToken(blanks: Array(bytes[index..<start]), bytes: Array(bytes[start..<end]), depth: depth))
             if bytes[start] == UInt8(ascii: "(") { depth += 1 }
@@ -42,20 +44,6 @@ package struct DDLToken: Equatable, Sendable {
         return tokens
     }
 
-    private static func endOfToken(at start: Int, in bytes: [UInt8]) -> Int {
-        func isWordByte(_ byte: UInt8) -> Bool { byte == 0x5F || byte >= 0x80 || (0x30...0x39).contains(byte) || (0x61...0x7A).contains(byte | 0x20) }
-        let quote: UInt8 = bytes[start]
-        guard quote == UInt8(ascii: "'") || quote == UInt8(ascii: "`") else {
-            return isWordByte(quote) ? bytes[start...].firstIndex { !isWordByte($0) } ?? bytes.count : start + 1
-        }
-        var index: Int = start + 1
-        while index < bytes.count {
-            let isDoubled: Bool = bytes[index] == quote && bytes[(index + 1)...].first == quote
-            if bytes[index] == quote, !isDoubled { return index + 1 }
-            index += isDoubled || bytes[index] == UInt8(ascii: "\\") && quote == UInt8(ascii: "'") ? 2 : 1
-        }
-        return bytes.count
-    }
 }
 
 extension Collection<DDLToken> {

@@ -219,7 +219,7 @@ final class ImportDriver {
 
     private func setScheduler(_ value: String, _ record: ImportRecord) throws(OperationFailure) {
         guard !value.isEmpty else { return }
-        for sql in StoredSettings.storingSQL(name: "event_scheduler", value: value) { try record.connection.run(sql) }
+        for sql in StoredGlobals.storingSQL(name: "event_scheduler", value: value) { try record.connection.run(sql) }
     }
 
     private func revert(_ record: ImportRecord) throws(OperationFailure) {

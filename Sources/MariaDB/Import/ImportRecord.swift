@@ -2,6 +2,7 @@ import AdminAPI
 import BlockingClient
 import ClusterModel
 import ImportMachine
+import Release030Commands
 
 /// The durable state of an import: rows of the replicated table `ddbnode.import`, from which any master continues.
 final class ImportRecord {

@@ -3,6 +3,7 @@ import BlockingClient
 import Dispatch
 import Glibc
 import ImportMachine
+import JSONCoding
 import Synchronization
 import SystemIO
 
@@ -20,7 +21,7 @@ package struct ImportWorker: Sendable {
     private let progress: ImportProgress
 
     package static func run() -> Never {
-        guard let settings = readLine().flatMap(ImportWorkerSettings.init) else { _exit(2) }
+        guard let settings = readLine().flatMap({ JSON.decode($0.utf8, as: ImportWorkerSettings.self) }) else { _exit(2) }
         let progress: ImportProgress = ImportProgress { write(.changed($0, problem: $1)) }
         let worker: ImportWorker = ImportWorker(cluster: TargetCluster(settings: settings), progress: progress)
         guard SystemThread.spawn({ ImportDriver(worker.cluster, progress).run() }) == nil else { _exit(1) }
@@ -28,7 +29,7 @@ package struct ImportWorker: Sendable {
         let changes: DispatchQueue = DispatchQueue(label: "ddbnode.import-change")
         let queries: DispatchQueue = DispatchQueue(label: "ddbnode.import-status")
         while let line = readLine() {
-            guard let received = ImportWorkerRequest(line: line) else { continue }
+            guard let received = JSON.decode(line.utf8, as: ImportWorkerRequest.self) else { continue }
             (received.request == .status ? queries : changes).async {
                 let answer: ImportAnswer
                 do throws(OperationFailure) { answer = try worker.answer(received.request) } catch { answer = .refused(error.description) }
@@ -39,7 +40,7 @@ package struct ImportWorker: Sendable {
     }
 
     private static func write(_ message: ImportWorkerMessage) {
-        output.sync { try? FileIO.write(Array((message.line + "\n").utf8), to: STDOUT_FILENO) }
+        output.sync { try? FileIO.write(JSON.encode(message) + [0x0A], to: STDOUT_FILENO) }
     }
 
     private func answer(_ request: ImportRequest) throws(OperationFailure) -> ImportAnswer {

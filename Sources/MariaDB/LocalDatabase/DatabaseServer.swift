@@ -224,7 +224,7 @@ import TLS
         SET NAMES utf8mb4 COLLATE utf8mb4_general_ci, SESSION sql_mode='', max_statement_time=0, autocommit=1, wait_timeout=\(waitTimeoutS), \
         completion_type=NO_CHAIN, sql_select_limit=\(UInt64.max), max_join_size=\(UInt64.max), sql_big_selects=1, sql_safe_updates=0, \
         group_concat_max_len=\(1 << 28), max_session_mem_used=\(Int64.max), idle_transaction_timeout=0, idle_readonly_transaction_timeout=0, \
-        idle_write_transaction_timeout=0, enforce_storage_engine=NULL, query_cache_type=OFF, system_versioning_asof=DEFAULT
+        idle_write_transaction_timeout=0, enforce_storage_engine=NULL, query_cache_type=OFF, system_versioning_asof=DEFAULT, sql_if_exists=0
         """
 
     /// The target of the node's own connections.

@@ -63,6 +63,8 @@ package struct DatabaseError: Error, Hashable, Sendable, CustomStringConvertible
 
     /// Whether the account is valid but has reached its own connection limit (ER_TOO_MANY_USER_CONNECTIONS, ER_USER_LIMIT_REACHED).
     package var isAccountLimit: Bool { number == 1203 || number == 1226 }
+    /// Whether the account has as many connections as it may have at a time.
+    var isConnectionLimit: Bool { isAccountLimit && messageText.contains("max_user_connections") }
 
     /// Whether the server, not the account, is the cause: the server is unreachable, has too many connections (1040) or is shutting down (1053).
     ///

@@ -131,6 +131,9 @@ package struct DatabaseTarget: Sendable {
         return Array("PROXY TCP\(isIPv6 ? 6 : 4) \(host) \(isIPv6 ? "::1" : "127.0.0.1") 1 3306\r\n".utf8)
     }
 
+    /// Whether a connection keeps its account's `MAX_STATEMENT_TIME` through a reset.
+    package var keepsAccountLimits: Bool = false
+
     /// `setupStatements`, followed by the statements that the account's login options require.
     var allSetupStatements: [String] { setupStatements + account.options.setupStatements }
 

@@ -11,7 +11,7 @@ enum Arguments {
         for setting in options.operatorSettings where !ServerPaths.isSafeSingleLine(setting.name) || setting.value.utf8.contains(0) {
             throw .unwritable(what: "the database option \"\(setting.name)\"")
         }
-        return overridableDefaults(options) + options.operatorSettings.flatMap(\.arguments) + enforcedOptions(options, paths)
+        return overridableDefaults(options.operatorSettings) + options.operatorSettings.flatMap(\.arguments) + enforcedOptions(options, paths)
     }
 
     static func enforcedOptions(_ options: PrivateServerOptions, _ paths: ServerPaths) -> [String] {
@@ -39,8 +39,8 @@ enum Arguments {
         return ["--character-set-server=\(characterSet)"] + (characterSet == "utf8mb4" ? ["--collation-server=utf8mb4_general_ci"] : [])
     }
 
-    private static func overridableDefaults(_ options: PrivateServerOptions) -> [String] {
-        characterSetDefaults(for: options.operatorSettings) + [
+    static func overridableDefaults(_ settings: [ServerSetting]) -> [String] {
+        characterSetDefaults(for: settings) + [
             "--default-storage-engine=InnoDB",
             "--performance-schema=0", "--max-binlog-size=256M", "--max-allowed-packet=64M", "--loose-feedback=OFF",
             // Snapshots and base backups copy the system tablespace whole, and by default a little undo extends it by 64 MiB.

@@ -6,14 +6,21 @@ package enum OptionCheck {
     private static let timeoutMs: UInt64 = 20_000
     private static let helpBytesMax: Int = 4 << 20
 
-    /// Returns the errors that mariadbd reports for unknown options and invalid values. The call blocks.
+    package struct Findings: Sendable {
+        /// The value that each option gets.
+        package let values: [String: String]
+        /// The errors name unknown options and invalid values.
+        package let errors: [String], warnings: [String]
+    }
+
+    /// Returns what mariadbd makes of the operator's options and a node's defaults. The call blocks.
     ///
     /// - Parameter program: the configured mariadbd, or nil to search the standard directories.
-    /// - Parameter fullNames: the names that must be those of options, although mariadbd accepts abbreviations too.
     /// - Throws: if mariadbd is missing or cannot be run.
-    package static func errors(in settings: [ServerSetting], program: String?, fullNames: [String] = []) throws(MariaDBServerError) -> [String] {
-        let (values, errors) = try help(ServerSetting.arguments(for: settings), secretsOf: settings, program: program)
-        return errors.isEmpty ? fullNames.filter { values[$0] == nil }.map { "\($0) is not the full name of an option" } : errors
+    package static func evaluate(_ settings: [ServerSetting], program: String?) throws(MariaDBServerError) -> Findings {
+        // The server limits other options by this one, which a node sets itself.
+        let connections: [String] = ["--max-connections=\(PrivateServerOptions.defaultConnectionsMax)"]
+        return try help(connections + Arguments.overridableDefaults(settings) + settings.flatMap(\.arguments), secretsOf: settings, program: program)
     }
 
     /// Returns the value of each option with which a node would start its database.
@@ -35,7 +42,7 @@ package enum OptionCheck {
 
     private static func help(
         _ arguments: [String], secretsOf settings: [ServerSetting], optionFiles: [String]? = nil, program: String?
-    ) throws(MariaDBServerError) -> (values: [String: String], errors: [String]) {
+    ) throws(MariaDBServerError) -> Findings {
         let directory: String = try System.attempt("create", "a temporary directory") { () throws(SystemError) in
             try FileTree.createTemporary(prefix: "ddbnode-check")
         }
@@ -52,9 +59,13 @@ package enum OptionCheck {
         }
         let text: [UInt8] = (try? FileIO.readAll(directory + "/help", bytesMax: helpBytesMax)) ?? []
         let values: [String: String] = table(in: text).mapValues { $0.replacing(directory, with: ".") }
-        guard !end.isSuccess else { return (values, []) }
-        let errors = log.lastLinesUnredacted().compactMap { line in line.firstRange(of: "[ERROR] ").map { String(line[$0.upperBound...]) } }
-        return (values, errors.isEmpty ? ["mariadbd \(end)"] : errors)
+        func messages(_ kind: String) -> [String] {
+            log.firstLinesUnredacted().compactMap { line in line.firstRange(of: kind).map { String(line[$0.upperBound...]) } }
+        }
+        // After an invalid option of a plugin such as InnoDB, the help goes on without that plugin.
+        let errors: [String] = messages("[ERROR] ")
+        let hasFailed: Bool = !end.isSuccess || errors.contains { $0.hasPrefix("Parsing options for plugin") }
+        return Findings(values: values, errors: !hasFailed ? [] : errors.isEmpty ? ["mariadbd \(end)"] : errors, warnings: messages("[Warning] "))
     }
 
     /// The help ends with a table of names and values, between a line of dashes and an empty line.

@@ -28,11 +28,18 @@ package struct ServerSetting: Sendable, Equatable {
         Arguments.characterSetDefaults(for: settings) + settings.flatMap(\.arguments)
     }
 
+    package static func isZoneName(_ zone: String) -> Bool { zone.first?.isLetter == true && zone.uppercased() != "SYSTEM" }
+
     var isSecret: Bool { isSecretOption(name, value: value) }
 
     /// The setting on mariadbd's command line. `ServerProcess` passes a secret one in a file instead.
     var arguments: [String] {
         guard !isSecret else { return [] }
+        // The server would not start without the zone in its tables, which a new node has yet to receive. `GlobalsAdmin` sets it later.
+        if normalizedName == "default_time_zone", Self.isZoneName(value) { return [] }
+        if ["ignore_db_dirs", "performance_schema_instrument"].contains(normalizedName) {
+            return value.split(separator: ",").map { "--\(name)=\($0)" }
+        }
         let isOff = ["OFF", "FALSE", "0"].contains(value.uppercased())
         if Self.valuelessOptions.contains(normalizedName) { return isOff ? [] : ["--\(name)"] }
         // With these prefixes, mariadbd treats every value except 0 as true.
@@ -72,7 +79,8 @@ package struct PrivateServerOptions: Sendable {
     /// The operator's options. The options that the node depends on override them.
     package var operatorSettings: [ServerSetting] = []
     package var accounts: [ServerAccount] = []
-    package var connectionsMax = 512
+    package var connectionsMax = defaultConnectionsMax
+    static let defaultConnectionsMax: Int = 512
     /// The server's key and certificate, and its trusted CAs, as PEM, for accounts that require TLS. Nil disables TLS.
     package var tlsCredentials: (identity: String, authorities: String)?
     /// Startup fails if the log does not grow for this long. While the log grows, as during crash recovery, startup may take up to an hour.

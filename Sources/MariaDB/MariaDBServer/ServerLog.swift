@@ -38,6 +38,9 @@ final class ServerLog {
         lines(from: max(runStartOffset, sizeBytes - Self.lastLinesMax * Self.lineBytesMax)).suffix(Self.lastLinesMax)
     }
 
+    /// The first lines of this run, unredacted.
+    func firstLinesUnredacted() -> [String] { lines(from: runStartOffset) }
+
     /// The last lines of this run, with SQL statements and values redacted. `errorLines` and `initFileError` redact them too.
     func lastLines() -> [String] {
         let offset = max(runStartOffset, sizeBytes - Self.tailBytesMax)

@@ -44,7 +44,7 @@ package struct AdoptedFiles {
     package init(_ programs: MariaDBPrograms, datadir: String, options: [String: String], savingIn directory: String) {
         self.programs = programs
         self.datadir = datadir
-        settings = options.map(ServerSetting.init)
+        settings = options.sorted(by: <).map(ServerSetting.init)
         savedDirectory = directory
     }
 

@@ -9,7 +9,7 @@ import SystemIO
 
 /// Replays archived transactions through the server's own replication thread, by giving them to it as its relay log.
 ///
-/// It restarts the server wherever the master's environment or a cluster setting changed.
+/// It restarts the server wherever the master's environment or a global variable changed.
 final class ArchiveReplay {
     typealias Launcher = (ServerEnvironment) throws(OperationFailure) -> ReplayServer
 
@@ -98,7 +98,7 @@ final class ArchiveReplay {
             try relayLog.endTransaction()
             reached = Position(gtid)
             if changesSettings || relayLog.bytes >= Self.roundBytes { try apply() }
-            if changesSettings, try server.connect().replaySettings() != server.clusterSettings { try restartServer() }
+            if changesSettings, try server.connect().replaySettings() != server.globals { try restartServer() }
             changesSettings = false
         }
         return true
@@ -112,8 +112,8 @@ final class ArchiveReplay {
                 "the transactions after \(reached) come from MariaDB \(next.series ?? "-"); restore from a later base backup, or --to-gtid \(reached)"
             )
         }
-        // The log itself says where cluster settings change.
-        next.clusterSettings = environment.clusterSettings
+        // The log itself says where global variables change.
+        next.globals = environment.globals
         let needsRestart: Bool = !next.replaysLike(environment)
         if needsRestart { try apply() }
         environment = next

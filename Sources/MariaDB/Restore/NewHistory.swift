@@ -2,6 +2,7 @@ import AdminAPI
 import BackupRepository
 import BlockingClient
 import ClusterModel
+import LocalDatabase
 
 /// The changes that make a restored database the beginning of a new history. A drill makes them too, so that it fails
 /// wherever a restore would.
@@ -17,6 +18,7 @@ struct NewHistory {
     let hasAdministrator: Bool
     /// The users that have an account for every host.
     let users: [String]
+    let configuration: ClusterConfiguration
 
     /// Changes the database, and stops its server.
     init(_ restored: RestoredDatabase) throws(OperationFailure) {
@@ -35,6 +37,9 @@ struct NewHistory {
         let accounts: [[String]] = try connection.textRows(Self.accountsSQL)
         hasAdministrator = accounts.contains { $0[2] == "Y" }
         users = accounts.filter { $0[1] == "%" }.map { $0[0] }
+        let isRecorded: Bool = try !connection.textRowsIfPresent(RecordedConfiguration.selectSQL).isEmpty
+        let rows: [BlockingConnection.Row] = isRecorded ? try connection.rows(RecordedConfiguration.selectSQL) : []
+        configuration = RecordedConfiguration.configuration(rows: rows.map { $0.map { $0.map { String(decoding: $0, as: UTF8.self) } } })
         try restored.stop()
     }
 

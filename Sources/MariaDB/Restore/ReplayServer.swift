@@ -12,8 +12,8 @@ struct ReplayServer {
     private static let user: String = "ddbnode_admin"
 
     let environment: ServerEnvironment
-    /// The cluster settings that the server has been given.
-    private(set) var clusterSettings: [String: String] = [:]
+    /// The global variables that the server has been given.
+    private(set) var globals: [String: String] = [:]
     private let server: ScratchServer
     private let password: String
 
@@ -72,9 +72,9 @@ struct ReplayServer {
             }
         }
         let known: [String: String] = try connection.variables()
-        clusterSettings = try connection.replaySettings()
-        for (name, value) in try connection.storedSettings() where clusterSettings[name] != nil && known[name] != nil {
-            let isNumber: Bool = value.wholeMatch(of: /\d+/) != nil
+        globals = try connection.replaySettings()
+        for (name, value) in try connection.storedSettings() where globals[name] != nil && known[name] != nil {
+            let isNumber: Bool = value.wholeMatch(of: /-?\d+(\.\d+)?/) != nil
             try connection.run("SET GLOBAL \(Quoting.identifier(name)) = \(isNumber ? value : Quoting.stringLiteral(value))")
         }
     }

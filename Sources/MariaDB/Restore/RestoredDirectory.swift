@@ -2,11 +2,13 @@ import AdminAPI
 package import BackupRepository
 package import BlockingClient
 import CSystem
-import ClusterModel
+package import ClusterModel
 import Glibc
+import JSONCoding
 import LocalDatabase
 import MariaDBServer
 package import NodeConfig
+import Release030Commands
 import SystemIO
 
 /// A data directory that a restore has made, and on which no node has run. Its file `restored` has what `ddbnode init`
@@ -29,6 +31,9 @@ package struct RestoredDirectory {
     package var environment: ServerEnvironment { ServerEnvironment(fields: Fields.group("environment.", in: fields)) }
     /// The configuration keys with which the restore has reached the repository.
     package var repositoryKeys: [String: String] { Fields.group("key.", in: fields) }
+
+    /// The cluster's values at the restored moment. See `RecordedConfiguration`.
+    package var configuration: ClusterConfiguration { JSON.decode((fields["configuration"] ?? "").utf8) ?? ClusterConfiguration() }
 
     package func hasAccount(_ user: String) -> Bool { CommandMessage.decode(fields["users"] ?? "")?.first?.contains(user) == true }
 
@@ -106,6 +111,7 @@ package struct RestoredDirectory {
         fields["position"] = "\(restored.position)"
         fields["time"] = restored.time.text
         fields["administrator"] = start.hasAdministrator ? "yes" : nil
+        fields["configuration"] = JSON.line(start.configuration)
         fields["users"] = CommandMessage.encode([start.users])
         for (index, note) in start.notes.enumerated() { fields["note.\(index)"] = note }
         fields.merge(Fields.prefixed("environment.", restored.environment.fields)) { $1 }
@@ -131,7 +137,7 @@ package struct RestoredDirectory {
         try withServer(machine) { connection throws(OperationFailure) in
             try writeRecord()
             try ArchiveIdentity.forget(on: connection)
-            for sql in StoredSettings.storingSQL(name: "event_scheduler", value: "OFF") { try connection.run(sql) }
+            for sql in StoredGlobals.storingSQL(name: "event_scheduler", value: "OFF") { try connection.run(sql) }
         }
     }
 

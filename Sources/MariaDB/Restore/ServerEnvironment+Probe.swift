@@ -26,7 +26,7 @@ extension ServerEnvironment {
         series = Self.series(ofVersion: database.version)
         timeZone = Self.systemTimeZone
         plugins = try database.pluginLibraries()
-        clusterSettings = try database.replaySettings()
+        globals = try database.replaySettings()
         clusterName = settings.cluster.name
         nodeSettings = settings.sharedSettingsJSON
     }
@@ -45,12 +45,12 @@ extension BlockingConnection {
             .sorted()
     }
 
-    /// Returns the cluster settings in the order in which they apply.
+    /// Returns the global variables in the order in which they apply.
     func storedSettings() throws(OperationFailure) -> [(name: String, value: String)] {
         try textRowsIfPresent("SELECT name, value FROM ddbnode.settings WHERE value IS NOT NULL ORDER BY sequence").map { ($0[0], $0[1]) }
     }
 
-    /// Returns the cluster settings that can change what a replayed statement does.
+    /// Returns the global variables that can change what a replayed statement does.
     func replaySettings() throws(OperationFailure) -> [String: String] {
         let relevant: [(name: String, value: String)] = try storedSettings().filter { name, _ in
             switch SessionVariables.effect(of: name) {

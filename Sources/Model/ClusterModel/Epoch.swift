@@ -1,5 +1,5 @@
 /// A counter that increases by one with each change of master. A log entry of a higher epoch supersedes any entry of a lower one.
-package struct Epoch: RawRepresentable, Hashable, Sendable, Comparable, CustomStringConvertible {
+package struct Epoch: RawRepresentable, Hashable, Codable, Sendable, Comparable, CustomStringConvertible {
     package let rawValue: UInt64
 
     package init(rawValue: UInt64) { self.rawValue = rawValue }

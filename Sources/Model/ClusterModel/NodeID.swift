@@ -1,7 +1,7 @@
 /// The ID of a node within its cluster. Every GTID that the node writes contains it; see `WriterID`.
 ///
 /// IDs range from 1 to 254. The value 255 denotes a node that has no ID yet.
-package struct NodeID: RawRepresentable, Hashable, Sendable, Comparable, CustomStringConvertible {
+package struct NodeID: RawRepresentable, Hashable, Codable, Sendable, Comparable, CustomStringConvertible {
     package let rawValue: UInt32
 
     /// The highest ID that can be assigned to a node.

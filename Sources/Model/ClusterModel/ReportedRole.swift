@@ -1,5 +1,5 @@
 /// A node's role as clients and operators see it. Clients rely on the names, so they must not change.
-package enum ReportedRole: String, Sendable, CaseIterable {
+package enum ReportedRole: String, Codable, Sendable, CaseIterable {
     case master
     case slave
     /// The node knows of no master, or has won an election and does not serve as master yet.

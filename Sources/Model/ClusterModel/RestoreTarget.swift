@@ -1,5 +1,5 @@
 /// The moment to which data is restored.
-package enum RestoreTarget: Equatable, Sendable {
+package enum RestoreTarget: Equatable, Codable, Sendable {
     case latest
     /// All transactions up to and including this second.
     case time(Moment)

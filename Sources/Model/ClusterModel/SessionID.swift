@@ -10,8 +10,6 @@ package struct SessionID: Hashable, Sendable {
     package static let gatewaySlotCount: UInt32 = 1 << 12, gatewayNumberCount: UInt32 = 1 << 17
     private static let gatewayMarker: UInt32 = 1 << 29
     private static let marker: UInt32 = 1 << 30
-    /// Release 0.1.0 has this bit set, and 23 bits for the session's number.
-    private static let formerMarker: UInt32 = 1 << 31
 
     package let rawValue: UInt32
 
@@ -31,5 +29,5 @@ package struct SessionID: Hashable, Sendable {
     package var gatewaySlot: UInt32? { rawValue < Self.marker ? (rawValue >> 17) & (Self.gatewaySlotCount - 1) : nil }
 
     /// The node that the client is connected to.
-    package var nodeNumber: UInt32 { rawValue >> (rawValue >= Self.formerMarker ? 23 : 22) & 0xff }
+    package var nodeNumber: UInt32 { rawValue >> 22 & 0xff }
 }

@@ -7,6 +7,7 @@ package import LocalDatabase
 package import MariaDBConnector
 package import NodeConfig
 package import NodeLogging
+import Release030Commands
 package import Replication
 package import ReplicationLog
 package import TLS
@@ -20,7 +21,7 @@ package import Telemetry
     package let directory: NodeDirectory
     /// The address at which clients and other nodes reach this node.
     package let advertisedAddress: String
-    package var membership: Membership { didSet { if membership.configuration.policy != oldValue.configuration.policy { summarizeConfiguration() } } }
+    package var membership: Membership { didSet { if membership.memberSet.policy != oldValue.memberSet.policy { summarizeConfiguration() } } }
     package let encryption: Encryption
     package let database: LocalDatabase
     package let replicationLog: ReplicationLog
@@ -32,10 +33,12 @@ package import Telemetry
     package var clusterWideServerSettings: [String: String] = [:]
     package var counters = NodeCounters()
     package var clusterConfiguration: ClusterConfiguration = ClusterConfiguration() { didSet { summarizeConfiguration() } }
-    /// Two nodes with the same fingerprint have the same `clusterConfiguration`.
+    /// Two nodes with the same fingerprint have the same entries in `clusterConfiguration`.
     package private(set) var configurationFingerprint: String = ""
     /// Whether this process has compared its configuration with a master's, or has tried to.
     package var hasComparedConfiguration: Bool = false
+    /// On a master: whether a quorum of the voters stores the cluster's configuration.
+    package var isConfigurationOnQuorum: @LoopActor () -> Bool = { true }
     package private(set) var sites: SiteMap = SiteMap()
     /// The certificate chain presented to clients, as PEM. Nil until it is loaded.
     private var certificateChainPEM: [UInt8]?
@@ -56,11 +59,11 @@ package import Telemetry
 
     private func summarizeConfiguration() {
         let values: [String: String] = clusterConfiguration.values
-        configurationFingerprint = Digests.hex(Array(Digests.sha256(Array(clusterConfiguration.text.utf8)).prefix(12)))
+        configurationFingerprint = Digests.hex(Array(Digests.sha256(Array(clusterConfiguration.releasedText.utf8)).prefix(12)))
         sites = SiteMap(
             Dictionary(values.compactMap { key, site in NodeEntry.site.node(in: key).map { ($0, site) } }) { first, _ in first },
             defaultSite: NodeSettings.defaultSite,
-            nonVoters: membership.configuration.policy.nonVoters.union(values.keys.compactMap(NodeEntry.nonVoter.node(in:))),
+            nonVoters: membership.memberSet.policy.nonVoters.union(values.keys.compactMap(NodeEntry.nonVoter.node(in:))),
             preferredSite: settings.failover.preferredSite)
     }
 
@@ -99,12 +102,12 @@ package import Telemetry
     }
 
     /// Whether the cluster elects its master automatically, according to this node's settings and member list.
-    package var hasAutomaticFailover: Bool { electionRules.allowsElections(membership.configuration) }
+    package var hasAutomaticFailover: Bool { electionRules.allowsElections(membership.memberSet) }
 
     package var electionRules: ElectionRules { electionRules(isAutomatic: settings.failover.mode == .automatic || isRelayingLog) }
 
     /// Whether the other nodes elect their master automatically, provided that their `failover.mode` says so.
-    package var clusterMayElect: Bool { electionRules(isAutomatic: true).allowsElections(membership.configuration) }
+    package var clusterMayElect: Bool { electionRules(isAutomatic: true).allowsElections(membership.memberSet) }
 
     private func electionRules(isAutomatic: Bool) -> ElectionRules {
         ElectionRules(
@@ -181,12 +184,7 @@ extension NodeDirectory {
 }
 
 extension ClusterSettings {
-    /// A node of release 0.2.0 knows only the untrimmed secrets.
     fileprivate var secrets: Encryption.Secrets? {
-        let former: Secret? = formerSecretFile?.secret
-        return secret.map {
-            let others: [[UInt8]] = [$0.untrimmedBytes, former?.bytes, former?.untrimmedBytes].compactMap(\.self)
-            return Encryption.Secrets($0.bytes, former: others + acceptedSecrets.map(\.bytes))
-        }
+        secret.map { Encryption.Secrets($0.bytes, former: ([formerSecretFile?.secret].compactMap(\.self) + acceptedSecrets).map(\.bytes)) }
     }
 }

@@ -51,7 +51,7 @@ package struct NodeFacts: Sendable, Equatable {
     package var isDatabaseUp = false
     /// The version that the database reports, once it is known.
     package var databaseVersion = ""
-    package var configuration = Configuration.unknown
+    package var memberSet = MemberSet.unknown
     package var removedNodeIDs: [NodeID] = []
     /// The value of `AppliedPosition.generation` when these facts were collected.
     package var appliedTerm = 0

@@ -54,9 +54,12 @@ import TableChecksums
     private lazy var unhealthyHandover: UnhealthyMasterHandover = UnhealthyMasterHandover(self, changes)
     private lazy var siteHandover: PreferredSiteHandover = PreferredSiteHandover(self, changes)
     private(set) lazy var configuration: ConfigurationKeeper = ConfigurationKeeper(context, startConfiguration) { [unowned self] in apply($0) }
-    private lazy var configurationSync: ConfigurationSync = ConfigurationSync(self, configuration)
+    private lazy var configurationFollower: ConfigurationFollower = ConfigurationFollower(self)
+    private lazy var configurationLeader: ConfigurationLeader = ConfigurationLeader(self) { [unowned self] request, id, timeoutMs, done in
+        admin.relay.send(.control(request), to: id, for: AdminSender(number: 0, auditName: "node \(context.id)"), withinMs: timeoutMs, done: done)
+    }
     private(set) lazy var repositoryTester: RepositoryTester = RepositoryTester(context)
-    private lazy var admin: ClusterAdmin = ClusterAdmin(self, database, changes, reporter, gateways, configurationSync)
+    private lazy var admin: ClusterAdmin = ClusterAdmin(self, database, changes, reporter, gateways, configurationFollower, configurationLeader)
     private(set) lazy var importKeeper: ImportKeeper = ImportKeeper(
         context, duty: { [unowned self] in database.settingsDuty }, mysqlAddress: { [unowned self] in reporter.reachableMySQLAddress },
         changed: { [unowned self] in
@@ -67,7 +70,7 @@ import TableChecksums
     private(set) lazy var reporter: NodeReporter = NodeReporter(self, database, members, changes.failoverPause, leaderSearch, gateways)
     private(set) lazy var peers: PeerService = PeerService(self, members, admin, gateways)
     private(set) lazy var peerQueries: PeerQueries = PeerQueries(context, clients) { [unowned self] in elections.address(of: $0) }
-    private(set) lazy var clientAccess: ClientAccess = ClientAccess(context, on: threads, delegate: self, admin: admin) { [unowned self] in
+    private(set) lazy var clientAccess: ClientAccess = ClientAccess(context, on: threads, host: self, admin: admin) { [unowned self] in
         reporter.facts
     }
     private(set) lazy var elections: ElectionDriver = ElectionDriver(context, for: roleController, seed: .random(in: .min ... .max))
@@ -111,7 +114,8 @@ import TableChecksums
             guard !context.isStopping else { return }
             splitResponder.tick()
             splitClaimant.tick()
-            configurationSync.tick()
+            configurationFollower.tick()
+            configurationLeader.tick()
             scheduleFastTick()
         }
     }
@@ -152,7 +156,7 @@ import TableChecksums
 
     private var hostsInUse: Set<String> {
         let others: [NodeAddress] = [context.settings.listenAddress, roles.masterAddress].compactMap(\.self)
-        return Set((context.membership.configuration.members.map(\.address) + others).map(\.host))
+        return Set((context.membership.memberSet.members.map(\.address) + others).map(\.host))
     }
 
     // MARK: Stopping
@@ -193,7 +197,8 @@ import TableChecksums
     }
 }
 
-extension Node: SessionDelegate {
+extension Node: SessionHost, SessionDelegate {
+    var sessionDelegate: (any SessionDelegate)? { self }
     func listProcesses(_ done: @escaping @LoopActor @Sendable ([[String?]]) -> Void) { peerQueries.processes.get { done($0) } }
 
     func publishFacts() { clients.publishNow() }
@@ -228,8 +233,8 @@ extension Node: SessionDelegate {
     func wasRolledBack(_ position: Position) -> Bool { roles.current.logHistory?.contradicts(position) ?? false }
     func perform(_ kill: SessionKill, done: @escaping @LoopActor @Sendable (SessionKill.Outcome) -> Void) { peers.perform(kill, done: done) }
 
-    func serverStateChanged(_ assignments: [GlobalAssignment], _ done: @escaping @LoopActor @Sendable (ReplyError?) -> Void) {
-        database.clusterSettings.record(assignments) { [self] error in database.reloadDefaults { done(error) } }
+    func serverStateChanged(_ assignments: [GlobalAssignment], by author: String, _ done: @escaping @LoopActor @Sendable (ReplyError?) -> Void) {
+        database.globals.record(assignments, by: author) { [self] error in database.reloadDefaults { done(error) } }
     }
 
     func confirmedPosition(_ done: @escaping @LoopActor (Result<Position, ReplyError>) -> Void) {
@@ -246,7 +251,10 @@ extension Node: MasterDelegate {
     var readAvailabilityHint: String { reporter.servesReads ? "; reads still work here" : "" }
     var serverID: UInt32 { roles.serverID }
     func isLeading(as master: MasterRole) -> Bool { roles.current.master === master }
-    func becameMaster() { roleController.becameMaster() }
+    func becameMaster() {
+        roleController.becameMaster()
+        configurationLeader.tick()
+    }
     func storeMemberList(_ list: MemberList) throws(SystemError) { try members.store(list) }
     func closeForwardedSessions(_ id: NodeID) { clients.broadcast { $0.slaveFellSilent(id) } }
     func replicateMemoryTables() { database.memoryTables.scheduleRewrite() }
@@ -273,11 +281,10 @@ extension Node: BackupDelegate {
     var inheritedLogEnd: Position? { roles.current.master?.inheritedLogEnd }
     var nodeStatuses: [NodeStatus] { roles.nodes() }
     var liveMaster: NodeID? { roles.liveMaster }
-    var allReadRepositoryFormat2: Bool { roles.current.master?.clusterVersion ?? .initial >= .withRepositoryFormat2 }
 
-    func send(_ request: BackupRequest, to node: NodeID, done: @escaping @LoopActor @Sendable ([[String?]]?) -> Void) {
-        admin.relay.send(request.command, to: node, for: AdminSender(number: 0, auditName: "node \(context.id)")) { result in
-            if case .success(.table(let table)) = result { done(table.rows) } else { done(nil) }
+    func send(_ request: BackupRequest, to node: NodeID, done: @escaping @LoopActor @Sendable (AdminReply?) -> Void) {
+        admin.relay.send(.control(.backup(request)), to: node, for: AdminSender(number: 0, auditName: "node \(context.id)")) { result in
+            if case .success(.control(let reply)) = result { done(reply) } else { done(nil) }
         }
     }
 }

@@ -60,7 +60,7 @@ import Telemetry
 
     private var settings: NodeSettings { context.settings }
     private var roles: RoleState { node.roles }
-    private var configuration: Configuration { context.membership.configuration }
+    private var memberSet: MemberSet { context.membership.memberSet }
     private var isFailoverPaused: Bool { failoverPause.isPaused }
     private var isAutoFailoverActive: Bool { context.hasAutomaticFailover && !isFailoverPaused }
 
@@ -97,7 +97,7 @@ import Telemetry
         facts.delaysWrites = roles.isSwitchingOver || node.splitClaimant.delaysWrites
         facts.isStopping = context.isStopping
         facts.isDatabaseUp = context.database.isUp
-        facts.configuration = configuration
+        facts.memberSet = memberSet
         facts.removedNodeIDs = context.membership.removedMembers.map(\.id)
         facts.appliedTerm = context.appliedPosition.generation
         facts.databaseVersion = supervisor.version
@@ -108,7 +108,7 @@ import Telemetry
     // MARK: Status
 
     var statusFields: [StatusField] {
-        let members = configuration.members.map { "\($0.id)=\($0.kind.nameInFile)" }.joined(separator: " ")
+        let members = memberSet.members.map { "\($0.id)=\($0.kind.nameInFile)" }.joined(separator: " ")
         let identity = [
             StatusField("node", context.id.rawValue), StatusField("role", value: .role(roles.reportedRole)),
             StatusField("epoch", elections.epoch.rawValue), StatusField("cluster", settings.cluster.name),
@@ -147,14 +147,14 @@ import Telemetry
     private var clusterVersion: ProtocolVersion? {
         if let master = roles.current.master { return master.clusterVersion }
         guard let link = roles.leaderLink, link.isJoined else { return nil }
-        return link.masterProfile?.clusterVersion ?? .initial
+        return link.masterProfile?.clusterVersion
     }
 
     private var failoverDescription: String {
-        let voters = configuration.voters.count
-        let holders = configuration.dataVoters.count
+        let voters = memberSet.voters.count
+        let holders = memberSet.dataVoters.count
         if isFailoverPaused { return "paused: no other node takes over by itself until .resume" }
-        if context.hasAutomaticFailover { return "automatic: \(configuration.majoritySize) of \(voters) nodes must be able to reach each other" }
+        if context.hasAutomaticFailover { return "automatic: \(memberSet.majoritySize) of \(voters) nodes must be able to reach each other" }
         if settings.failover.mode == .manual { return "manual (failover.mode is manual): run .promote on the node that should become master" }
         if !context.database.isPrivate { return "manual: the database is external" }
         if voters < 2 { return "none: there is one voting node" }
@@ -162,7 +162,7 @@ import Telemetry
             return "manual: of two voting nodes neither can know whether the other is dead or cut off, so none takes over by itself; "
                 + "add a third node or a witness, or run .promote"
         }
-        return "manual: with replication.acks for \(context.electionRules.guaranteedCopies(configuration)) of \(holders) nodes an elected master "
+        return "manual: with replication.acks for \(context.electionRules.guaranteedCopies(memberSet)) of \(holders) nodes an elected master "
             + "may lack acknowledged writes; raise it, or set failover.mayLoseWrites"
     }
 
@@ -264,6 +264,7 @@ extension NodeReporter: MonitoredNode {
         report.state = context.isStopping ? .stopping : isRemoved ? .removed : probe.healthProblem?.memberState ?? own?.state ?? .starting
         if context.directory.state.isCopy { report.state = .copy }
         let health = self.health
+        report.features = Feature.all
         report.version = "\(DDBVersion.text) (\(buildCommit))"
         report.databaseVersion = supervisor.version == "-" ? "" : supervisor.version
         report.diskFreeBytes = probe.diskSpace.map { Int(clamping: $0.freeBytes) }
@@ -301,7 +302,7 @@ extension NodeReporter: MonitoredNode {
             report.failuresTolerated =
                 isAutoFailoverActive
                 ? redundancy.failuresTolerated(
-                    in: configuration, copies: master.commitGate.requiredCopies, inSync: master.inSyncTracker.requiredNodes) : 0
+                    in: memberSet, copies: master.commitGate.requiredCopies, inSync: master.inSyncTracker.requiredNodes) : 0
         }
         if let slave = roles.current.slave, report.isServing {
             report.isSynchronous = report.isInContactWithMaster && slave.isSynchronous

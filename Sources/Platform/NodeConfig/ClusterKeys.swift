@@ -1,3 +1,5 @@
+import JSONCoding
+
 /// The rules for which keys and values a cluster's configuration may give to its nodes.
 ///
 /// The rules list what is allowed, so a new key stays local until it is added here. No allowed value names an identity, an address, a file
@@ -8,6 +10,8 @@ package enum ClusterKeys {
     package static let repository: String = "backup.repository"
     /// The limit on a file whose contents the cluster stores. A longer list of CAs is a system's, which every machine has.
     package static let fileBytesMax: Int = 64 << 10
+    /// These options fit a server to its machine.
+    package static let sizingOptions: [String] = ["innodb_buffer_pool_size", "innodb_log_file_size"]
     package static let votes: String = "failover.votes"
     package static let whenUnavailable: String = "failover.whenUnavailable"
     package static let preferredSite: String = "failover.preferredSite"
@@ -38,7 +42,8 @@ package enum ClusterKeys {
         innodb_deadlock_report innodb_doublewrite innodb_flush_method innodb_monitor_disable innodb_monitor_enable innodb_stats_method
         lc_messages lc_time_names log_disabled_statements log_output log_slow_disabled_statements log_slow_filter log_slow_verbosity
         myisam_recover_options myisam_stats_method note_verbosity optimizer_switch optimizer_trace query_cache_type secure_timestamp
-        slave_parallel_mode sql_mode thread_handling thread_pool_priority transaction_isolation
+        slave_parallel_mode sql_mode thread_handling thread_pool_priority transaction_isolation column_compression_zlib_strategy
+        innodb_change_buffering innodb_linux_aio optimizer_adjust_secondary_key_costs updatable_views_with_limit use_stat_tables
         """)
 
     /// An option whose name has one of these as its last word would take even a number as a path or an address.
@@ -56,8 +61,16 @@ package enum ClusterKeys {
 
     package static func option(in key: String) -> String? { key.hasPrefix(optionPrefix) ? String(key.dropFirst(optionPrefix.count)) : nil }
 
-    /// Returns the key as the cluster stores it. mariadbd accepts dashes in place of underscores.
-    package static func normalized(_ key: String) -> String { option(in: key).map { optionPrefix + $0.replacing("-", with: "_") } ?? key }
+    /// Returns the key as the cluster stores it, which has one spelling for each server option.
+    package static func normalized(_ key: String) -> String { option(in: key).map { optionPrefix + DatabaseOption.plainName(of: $0) } ?? key }
+
+    /// Returns the changes under those keys. If two spellings name one option, the later key in alphabetical order wins.
+    package static func normalized(_ changes: [String: String?]) -> [String: String?] {
+        let pairs: [(String, String?)] = changes.sorted { $0.key < $1.key }.map { key, value in
+            (normalized(key), value.map { value in option(in: key).map { DatabaseOption(name: $0, value: value).canonical.value } ?? value })
+        }
+        return Dictionary(pairs) { $1 }
+    }
 
     package static func isSettable(_ key: String) -> Bool { settable.contains(key) || option(in: key) != nil }
 
@@ -87,7 +100,8 @@ package enum ClusterKeys {
         if let unknown = unknownKeyMessage(key) { return unknown }
         if let problem = formProblem(of: key, value: value) { return problem }
         if let name = option(in: key) {
-            guard name.wholeMatch(of: /[a-z][a-z0-9_]{1,63}/) != nil else { return "\(quoted(name)) is not the name of a server option" }
+            let isName: Bool = (2...64).contains(name.utf8.count) && name.allSatisfy { $0.isASCII && ($0.isLowercase || $0.isNumber || $0 == "_") }
+            guard isName, name.first?.isLetter == true else { return "\(quoted(name)) is not the name of a server option" }
             return value.flatMap { refusal(of: DatabaseOption(name: name, value: $0)) }.map { "\(key): \($0)" }
         }
         guard !settable.contains(key) else { return nil }
@@ -100,7 +114,8 @@ package enum ClusterKeys {
 
     /// Returns the reason why the value does not fit on a line of the cluster's configuration.
     package static func formProblem(of key: String, value: String?) -> String? {
-        guard let bytes = value?.utf8, bytes.count > 4096 || bytes.contains(where: { $0 < 0x20 || $0 == 0x7F }) else { return nil }
+        guard let bytes = value?.utf8, bytes.count > (isFile(key) ? 2 * fileBytesMax : 4096) || bytes.contains(where: { $0 < 0x20 || $0 == 0x7F })
+        else { return nil }
         return "\(key): a value has one line of up to 4096 bytes"
     }
 
@@ -110,21 +125,18 @@ package enum ClusterKeys {
         if layoutOptions.contains(name) || name == "sql_mode" && option.value.uppercased().contains("NO_BACKSLASH_ESCAPES") {
             return mustNeverDifferMessage
         }
+        if name.hasPrefix("session_track_") { return "the node needs its own values; a client can set this variable for its session" }
+        if name == "ignore_builtin_innodb" { return "the node needs InnoDB" }
         if name == "innodb_force_recovery" { return "it repairs one damaged database and makes it read-only; use ddbnode rebuild instead" }
-        let isScalar: Bool = option.value.wholeMatch(of: /(?i)-?[0-9]+(\.[0-9]+)?[kmgt]?|on|off|true|false/) != nil
+        let isScalar: Bool = ["on", "off", "true", "false"].contains(option.value.lowercased()) || option.number != nil
         let isLocation: Bool = name.split(separator: "_").last.map { locationWords.contains(String($0)) } == true || name.hasPrefix("plugin_")
         let isAllowed: Bool = textOptions.contains(name) || isScalar && !isLocation
         guard !isAllowed else { return nil }
         return isLocation
             ? "paths, addresses and plugins are never set remotely; set it in each node's own database.options"
-            : "the value must be a number, a size such as 2G, ON or OFF; any other belongs in each node's own database.options"
+            : "the value must be a number, a size such as 2G, ON or OFF; set any other with SET GLOBAL, or in each node's own database.options"
     }
 
     package static let mustNeverDifferMessage: String =
         "it must be equal on all nodes at every moment; set it in each node's own database.options, stop all nodes, and start them"
-}
-
-extension DatabaseOption {
-    /// The name without the prefix that makes mariadbd tolerate an unknown option.
-    package var plainName: String { String(name.trimmingPrefix("loose_")) }
 }

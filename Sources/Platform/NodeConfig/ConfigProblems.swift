@@ -1,3 +1,5 @@
+import JSONCoding
+
 /// One error in a configuration.
 package struct Problem: Sendable, Hashable, CustomStringConvertible {
     /// The file path as given. Nil for command-line flags and for missing settings.

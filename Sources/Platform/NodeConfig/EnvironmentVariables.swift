@@ -1,3 +1,4 @@
+import JSONCoding
 import SystemIO
 
 /// Environment variables, each of which has a second form with the suffix `_FILE` that names a file with the value.

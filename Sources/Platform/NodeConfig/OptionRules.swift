@@ -140,18 +140,13 @@ extension DatabaseSettings {
         options.compactMap { option in OptionRules.refusal(of: option).map { "database.options.\(option.name): \($0.advice)" } }
     }
 
-    /// The value of an option, with or without the `loose` prefix.
-    func optionValue(_ name: String) -> String? { options.last { $0.name == name || $0.name == "loose_" + name }?.value }
-
     /// Whether the options switch the event scheduler on. The node starts it itself, and only while it is master.
-    package var runsEvents: Bool { ["ON", "1", "TRUE"].contains(optionValue("event_scheduler")?.uppercased()) }
+    package var runsEvents: Bool { ["ON", "1", "TRUE"].contains(options["event_scheduler"]?.uppercased()) }
 
-    package var appliesInParallel: Bool { ["slave_parallel_threads", "slave_parallel_workers"].contains { optionValue($0) ?? "0" != "0" } }
+    package var appliesInParallel: Bool { options["slave_parallel_threads"] ?? "0" != "0" }
 
     /// `max_allowed_packet` in bytes, if it is given.
     var maxAllowedPacketBytes: Int? {
-        guard let text = optionValue("max_allowed_packet")?.uppercased() else { return nil }
-        let shift = text.last.flatMap { ["K": 10, "M": 20, "G": 30][$0] }
-        return Int(shift == nil ? text : String(text.dropLast())).map { min(min(max($0, 0), 1 << 30) << (shift ?? 0), 1 << 30) }
+        options["max_allowed_packet"].flatMap { DatabaseOption(name: "", value: $0).number }.flatMap { $0 >= 0 ? Int(min($0, Double(1 << 30))) : nil }
     }
 }

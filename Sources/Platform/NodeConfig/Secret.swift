@@ -1,4 +1,5 @@
 import Glibc
+import JSONCoding
 
 /// Sensitive bytes, such as the cluster secret or a password. Every textual representation shows only the length.
 package struct Secret: Sendable, Hashable, CustomStringConvertible, CustomDebugStringConvertible, CustomReflectable {
@@ -6,7 +7,7 @@ package struct Secret: Sendable, Hashable, CustomStringConvertible, CustomDebugS
     package static let bytesMax = 1024
 
     package let bytes: [UInt8]
-    /// The bytes as release 0.2.0 reads them. Its nodes and its backup repositories still use these.
+    /// The bytes as release 0.2.0 reads them. Its backup repositories still use these.
     package let untrimmedBytes: [UInt8]
 
     package init(bytes: [UInt8]) {

@@ -181,7 +181,7 @@ extension SettingKey {
             "The time after which an idle client is disconnected; 0 disables the timeout."),
         SettingKey(
             "limits.statementMs", \.limits.statementTimeoutMs, .integer(0...dayMs), reloadable: true,
-            "The statement timeout, unless the session sets `max_statement_time`; 0 disables it."),
+            "The statement timeout, unless the session sets `max_statement_time`, or the server or the account has a lower one; 0 disables it."),
         SettingKey(
             "limits.outputBufferBytes", \.limits.outputBufferBytes, .integer(64 << 10...1 << 30), reloadable: true,
             "The maximum unread reply data of one client. At the limit, the node stops reading from the database."),

@@ -1,3 +1,5 @@
+import JSONCoding
+
 /// One key of `node.json`: the property that it sets, its valid values and its meaning.
 ///
 /// `SettingKey.all` is the single source for parsing, validation, descriptions of defaults, reload rules, `check-config` and the table in

@@ -1,5 +1,6 @@
 package import ClusterModel
 import Glibc
+import JSONCoding
 
 /// Validates the constraints between settings that are individually valid.
 ///
@@ -244,9 +245,11 @@ extension SettingsDraft {
         }
     }
 
-    /// Refuses a named time zone for a new database: its time zone tables are empty, so mariadbd would not start.
+    /// Refuses a named time zone for a new cluster, whose time zone tables are empty. A new slave receives the master's.
     private mutating func checkTimeZone() {
-        guard let zone = settings.database.optionValue("default_time_zone"), zone.first?.isLetter == true, zone.uppercased() != "SYSTEM" else {
+        guard settings.role != .slave, let zone = settings.database.options[DatabaseOption.timeZone], zone.first?.isLetter == true,
+            zone.uppercased() != "SYSTEM"
+        else {
             return
         }
         guard let data = settings.dataDirectory ?? settings.listenAddress.map({ "./ddbnode-data/node-\($0.port)" }), !fileExists(data + "/mariadb")

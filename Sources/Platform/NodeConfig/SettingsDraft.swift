@@ -1,4 +1,5 @@
 import ClusterModel
+import JSONCoding
 
 /// Settings that are being loaded, with the origin of each value and the errors found so far.
 struct SettingsDraft {
@@ -197,7 +198,9 @@ extension SettingsDraft {
             (settings.database.options, origins[SettingKey.optionsPath]),
         ]
         settings.database.options = stack.reduce([]) { lower, layer in
-            lower.filter { option in !layer.0.contains { $0.plainName == option.plainName } } + layer.0
+            let last: [String: DatabaseOption] = Dictionary(layer.0.map { ($0.plainName, $0) }) { $1 }
+            return lower.filter { last[$0.plainName] == nil }
+                + layer.0.filter { last[$0.plainName] == $0 || DatabaseOption.additiveNames.contains($0.plainName) }
         }
         for (options, origin) in stack { for option in options { origins[ClusterKeys.optionPrefix + option.plainName] = origin } }
     }

@@ -1,4 +1,5 @@
 import ClusterModel
+import JSONCoding
 
 /// The layer that has given a key its value. Each overrides those before it.
 package enum SettingOrigin: String, Sendable {
@@ -6,6 +7,8 @@ package enum SettingOrigin: String, Sendable {
     /// The section `defaults` of the node's file.
     case defaults
     case cluster, file, environment, flag
+    /// A client has set the variable since the last `ddbnode config set` of its option.
+    case setGlobal = "set-global"
 
     package var overridesCluster: Bool { self == .file || self == .environment || self == .flag }
 }
@@ -88,7 +91,8 @@ extension NodeSettings {
         var values: [String: String] = [:]
         for key in SettingKey.all where key.path != SettingKey.optionsPath { values[key.path] = key.displayValue(self) }
         for option in database.options {
-            values[ClusterKeys.optionPrefix + option.plainName] = isSecretOption(option.name, value: option.value) ? "(hidden)" : option.value
+            values[ClusterKeys.optionPrefix + option.plainName] =
+                isSecretOption(option.name, value: option.value) ? "(hidden)" : option.canonical.value
         }
         return values
     }

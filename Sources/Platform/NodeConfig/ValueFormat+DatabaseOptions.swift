@@ -1,4 +1,5 @@
 import ClusterModel
+import JSONCoding
 
 extension ValueFormat<[DatabaseOption]> {
     /// An object of mariadbd options that the node does not manage itself, such as `{"innodb_buffer_pool_size": "1G"}`.

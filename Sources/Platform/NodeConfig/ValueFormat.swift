@@ -1,4 +1,5 @@
 import ClusterModel
+import JSONCoding
 
 /// The format of a setting's value: its JSON parser, its formatter and its description.
 struct ValueFormat<Value: Equatable & Sendable>: Sendable {

@@ -1,4 +1,5 @@
 import EventLoop
+import JSONCoding
 package import Logging
 import Synchronization
 import TextProtocol
@@ -121,7 +122,7 @@ package struct LineLogHandler: LogHandler {
     private static func jsonString(_ text: String) -> String {
         var text = text
         var out = [UInt8]()
-        text.withUTF8 { JSONText.append(string: UnsafeRawBufferPointer($0), to: &out) }
+        text.withUTF8 { JSON.append(string: UnsafeRawBufferPointer($0), to: &out) }
         return String(decoding: out, as: UTF8.self)
     }
 }

@@ -1,20 +1,15 @@
 import ClusterModel
 
 /// A request to kill a session on any node. The session is identified by the connection ID that its client got in the handshake.
-package struct SessionKill: Equatable, Sendable {
+package struct SessionKill: Equatable, Codable, Sendable {
     /// When several event loops report an outcome for one request, the latest case in this list wins.
-    package enum Outcome: String, Sendable, Comparable, CaseIterable {
+    package enum Outcome: String, Codable, Sendable, Comparable, CaseIterable {
         /// The session's node did not answer in time.
         case unanswered
         case unknown
         /// The session belongs to another account.
         case foreign
         case done
-
-        package var rows: [[String?]] { [[rawValue]] }
-
-        /// - Parameter rows: a peer's response, or nil if there was none.
-        package init(rows: [[String?]]?) { self = rows?.first?.first.flatMap { $0 }.flatMap { Outcome(rawValue: $0) } ?? .unanswered }
 
         package static func < (a: Outcome, b: Outcome) -> Bool { (allCases.firstIndex(of: a) ?? 0) < (allCases.firstIndex(of: b) ?? 0) }
     }
@@ -36,10 +31,4 @@ package struct SessionKill: Equatable, Sendable {
     /// Nil unless the session's client is connected to a gateway.
     package var targetGatewaySlot: UInt32? { SessionID(targetConnectionID)?.gatewaySlot }
 
-    var fields: [String?] { ["kill", "\(targetConnectionID)", killsQueryOnly ? "query" : "connection", restrictedToUser] }
-
-    init?(_ fields: [String?]) {
-        guard fields.count == 4, let number = fields[1].flatMap({ UInt32($0) }), let kind = fields[2] else { return nil }
-        self.init(number, isQuery: kind == "query", by: fields[3])
-    }
 }

@@ -1,5 +1,7 @@
 package import AdminAPI
 import ClusterModel
+import JSONCoding
+import Release030Commands
 
 /// The result of parsing a line that begins with a dot.
 enum DotCommandLine: Equatable {
@@ -52,10 +54,8 @@ enum DotCommandLine: Equatable {
         case ".token": parseToken(&words)
         case ".join": parseJoin(&words)
         case ".on": parseRelayed(&words)
-        case ".import": parseAction(&words, AdminCommand.importing)
-        case ".backup": parseAction(&words, AdminCommand.backup)
-        case ".config": parseAction(&words, bytesMax: configMessageBytesMax, AdminCommand.config)
-        case ".rotate": parseAction(&words, AdminCommand.rotate)
+        case ".import", ".backup", ".config", ".rotate": parseReleased(name, &words)
+        case ".control": words.restAfterBlank().flatMap { $0.count <= messageBytesMax ? JSON.decode($0) : nil }.map { .command(.admin(.control($0))) }
         case ".whoami": words.commandIfAtEnd(.whoami)
         case ".id": words.next().flatMap { TransactionID($0) }.flatMap { words.commandIfAtEnd(.id($0)) }
         case ".outcome": words.next().flatMap { TransactionID($0) }.flatMap { words.commandIfAtEnd(.outcome($0)) }
@@ -119,15 +119,13 @@ enum DotCommandLine: Equatable {
     }
 
     /// The message can hold the certificates of a store's CA.
-    private static let configMessageBytesMax: Int = 256 << 10
+    private static let messageBytesMax: Int = 256 << 10
 
-    private static func parseAction<Action: RawRepresentable<String>>(
-        _ words: inout ArgumentScanner, bytesMax: Int = 4000, _ command: (Action, String) -> AdminCommand
-    ) -> DotCommandLine? {
-        guard let action = words.next().flatMap(Action.init), case let message = words.next() ?? "", message.utf8.count <= bytesMax,
-            CommandMessage.decode(message) != nil
+    private static func parseReleased(_ name: String, _ words: inout ArgumentScanner) -> DotCommandLine? {
+        guard let action = words.next(), case let message = words.next() ?? "", message.utf8.count <= (name == ".config" ? messageBytesMax : 4000),
+            let request = AdminRequest(releasedCommand: name, action: action, message: message)
         else { return nil }
-        return words.commandIfAtEnd(.admin(command(action, message)))
+        return words.commandIfAtEnd(.admin(.released(request, line: "\(name) \(action) \(message)")))
     }
 
     private static func parseRelayed(_ words: inout ArgumentScanner) -> DotCommandLine? {

@@ -20,7 +20,7 @@ package struct ReplyWriter: Sendable {
             out.append(decimal: fields.affectedRows)
             out.append(ascii: #","insert_id":"#)
             out.append(decimal: fields.insertID)
-            JSON.appendEnd(of: fields, to: &out)
+            JSONReplies.appendEnd(of: fields, to: &out)
             out.append(ascii: "}\n")
         }
     }
@@ -29,7 +29,7 @@ package struct ReplyWriter: Sendable {
     package func writeOK(_ fields: [ReplyField], into out: inout [UInt8]) {
         switch format {
         case .tsv: TSV.appendOK(fields, to: &out)
-        case .json: JSON.appendOK(fields, to: &out)
+        case .json: JSONReplies.appendOK(fields, to: &out)
         }
     }
 
@@ -38,7 +38,7 @@ package struct ReplyWriter: Sendable {
         case .tsv: TSV.append(error, to: &out)
         case .json:
             out.append(ascii: "{")
-            JSON.append(error, to: &out)
+            JSONReplies.append(error, to: &out)
             out.append(ascii: "}\n")
         }
     }
@@ -51,7 +51,7 @@ package struct ReplyWriter: Sendable {
             TSV.append(error, to: &out)
         case .json:
             out.append(ascii: "],")
-            JSON.append(error, to: &out)
+            JSONReplies.append(error, to: &out)
             out.append(ascii: "}\n")
         }
     }

@@ -33,9 +33,6 @@ package struct RequestReader: Sendable {
     /// The number of buffered bytes that have not been returned in a request yet.
     package var unreadBytes: Int { buffer.count - readOffset }
 
-    /// The bytes that have arrived of an incomplete `.sql` body.
-    package var partialBody: ArraySlice<UInt8> { if case .body(_, skipped: false) = state { buffer[readOffset...] } else { [] } }
-
     /// Whether the input so far ends at a request boundary.
     package var isBetweenRequests: Bool { if case .line = state { unreadBytes == 0 } else { false } }
 

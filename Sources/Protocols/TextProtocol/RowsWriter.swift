@@ -18,7 +18,7 @@ package struct RowsWriter: Sendable {
         self.jsonForms = columns.map(\.type.jsonForm)
         switch format {
         case .tsv: TSV.appendColumnHeader(columns, to: &out)
-        case .json: JSON.appendColumnHeader(columns, to: &out)
+        case .json: JSONReplies.appendColumnHeader(columns, to: &out)
         }
     }
 
@@ -36,7 +36,7 @@ package struct RowsWriter: Sendable {
             TSV.append(bytes, to: &out)
         case .json:
             if field > 0 { out.append(.comma) }
-            JSON.append(bytes, as: jsonForms[field], to: &out)
+            JSONReplies.append(bytes, as: jsonForms[field], to: &out)
         }
         field += 1
     }
@@ -57,15 +57,17 @@ package struct RowsWriter: Sendable {
     package mutating func appendFieldChunk(_ bytes: UnsafeRawBufferPointer, into out: inout [UInt8]) {
         guard format == .json else { return TSV.append(bytes, to: &out) }
         unencodedTail.append(contentsOf: bytes)
-        let whole = unencodedTail.withUnsafeBytes { JSON.encodablePrefixLength(of: $0, as: jsonForms[field]) }
-        unencodedTail.withUnsafeBytes { JSON.append(part: $0.slice(0..<whole), as: jsonForms[field], to: &out) }
+        let whole = unencodedTail.withUnsafeBytes { JSONReplies.encodablePrefixLength(of: $0, as: jsonForms[field]) }
+        unencodedTail.withUnsafeBytes { JSONReplies.append(part: $0.slice(0..<whole), as: jsonForms[field], to: &out) }
         unencodedTail.removeFirst(whole)
     }
 
     package mutating func endField(into out: inout [UInt8]) {
         if format == .json {
             let form = jsonForms[field]
-            unencodedTail.withUnsafeBytes { form.isQuoted ? JSON.append(part: $0, as: form, to: &out) : JSON.append($0, as: form, to: &out) }
+            unencodedTail.withUnsafeBytes {
+                form.isQuoted ? JSONReplies.append(part: $0, as: form, to: &out) : JSONReplies.append($0, as: form, to: &out)
+            }
             if form.isQuoted { out.append(.quote) }
             unencodedTail = []
         }
@@ -91,7 +93,7 @@ package struct RowsWriter: Sendable {
         case .json:
             out.append(ascii: #"],"end":{"rows":"#)
             out.append(decimal: rowCount)
-            JSON.appendEnd(of: fields, to: &out)
+            JSONReplies.appendEnd(of: fields, to: &out)
             out.append(ascii: "}\n")
         }
     }

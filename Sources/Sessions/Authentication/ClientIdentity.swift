@@ -53,6 +53,8 @@ package final class ClientIdentity {
     package private(set) var isLoggingIn = false
     /// The database connection that the login opened. It is kept only if the node cannot log in again by itself, as with ed25519.
     package private(set) var boundConnection: MariaDBConnection?
+    /// The account toward whose limit of connections this session counts.
+    private var countedAccount: String? { didSet { if let oldValue { authenticator.clientSlots.endSession(of: oldValue) } } }
     let authenticator: Authenticator
     /// Nil once the client has disconnected.
     private var peer: (any ClientPeer)?
@@ -104,8 +106,7 @@ package final class ClientIdentity {
     }
 
     package func disconnected() {
-        peer = nil
-        boundConnection = nil
+        (peer, boundConnection, countedAccount) = (nil, nil, nil)
         if isLoggingIn { LoopActor.post { [logins = authenticator.loginService, clientNumber] in logins.cancelLogin(clientNumber) } }
     }
 
@@ -117,6 +118,7 @@ package final class ClientIdentity {
     }
 
     private func recordLogin(as account: DatabaseAccount?) {
+        countedAccount = nil
         self.account = account
         isLoggedIn = true
         isLoggingIn = false
@@ -283,6 +285,15 @@ package final class ClientIdentity {
         }
     }
 
+    /// A session that logs in again gives up its former place first.
+    private func admit(_ login: VerifiedLogin) -> Result<VerifiedLogin, PoolError> {
+        guard let limit = login.connectionLimit else { return .success(login) }
+        if countedAccount == limit.account { countedAccount = nil }
+        guard !authenticator.clientSlots.beginSession(within: limit) else { return .success(login) }
+        if let connection = login.connection { authenticator.pool.discard(connection) }
+        return .failure(.refused(limit.refusal))
+    }
+
     private func challengeEnded(_ result: Result<VerifiedLogin, PoolError>, user: String, _ done: @escaping Done) {
         let isWrong = if case .failure(.refused(let error)) = result { !error.isAccountLimit } else { false }
         // Count the failure even if the client has disconnected: it may have learned from a second challenge that the password was wrong.
@@ -298,9 +309,10 @@ package final class ClientIdentity {
                 if case .success(let login) = result, let connection = login.connection { authenticator.pool.discard(connection) }
                 return
             }
-            switch result {
+            switch result.flatMap(admit) {
             case .success(let login):
                 recordLogin(as: login.account.with(LoginOptions()))
+                countedAccount = login.connectionLimit?.account
                 boundConnection = login.connection
                 done(nil)
             case .failure(.refused(let error)):

@@ -1,4 +1,5 @@
 package import EventLoop
+import MariaDBConnector
 import Synchronization
 
 /// Counts the connected clients of all event loops. Clients that have not logged in are evicted when connection slots run out.
@@ -32,6 +33,8 @@ package final class ClientSlots: Sendable {
         /// The oldest comes first.
         var anonymousClients: [AnonymousClient] = []
         var anonymousCountByHost: [PeerHost: Int] = [:]
+        /// The sessions of the accounts that have a limit.
+        var sessionCountByAccount: [String: Int] = [:]
 
         mutating func add(_ client: AnonymousClient) {
             anonymousClients.append(client)
@@ -88,6 +91,19 @@ package final class ClientSlots: Sendable {
     }
 
     func recordLogin(_ session: UInt64) { state.withLock { state in _ = state.removeFirst { $0.clientNumber == session } } }
+
+    /// Returns false if the account has no room for another session.
+    func beginSession(within limit: ConnectionLimit) -> Bool {
+        state.withLock { state in
+            guard state.sessionCountByAccount[limit.account, default: 0] < limit.sessionsMax else { return false }
+            state.sessionCountByAccount[limit.account, default: 0] += 1
+            return true
+        }
+    }
+
+    func endSession(of account: String) {
+        state.withLock { $0.sessionCountByAccount[account] = $0.sessionCountByAccount[account].flatMap { $0 > 1 ? $0 - 1 : nil } }
+    }
 
     /// Removes and returns the client that has been anonymous for longest.
     package func takeOldestAnonymous() -> AnonymousClient? { state.withLock { $0.removeFirst { _ in true } } }

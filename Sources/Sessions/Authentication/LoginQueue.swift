@@ -25,11 +25,12 @@ package import NodeLogging
     private var timer: TimerID?
     private var lastWarningMs = Int.min / 2
 
-    package init(_ loop: EventLoop, _ log: NodeLog, _ rights: PrivilegeWatch, _ age: PrivilegeGeneration) {
+    package init(_ loop: EventLoop, _ log: NodeLog, _ rights: PrivilegeWatch, _ age: PrivilegeGeneration, clientBudget: PoolBudget) {
         self.loop = loop
         self.log = log
         self.privilegeWatch = rights
         pool = ConnectionPool(loop, limits: PoolLimits(connectionsMax: Self.connectionsMax, idleMs: 1000), rights: age)
+        pool.clientBudget = clientBudget
     }
 
     package func setDatabaseTarget(_ target: DatabaseTarget?) { pool.use(target) }

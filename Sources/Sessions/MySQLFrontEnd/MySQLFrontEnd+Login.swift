@@ -115,7 +115,7 @@ extension MySQLFrontEnd {
         var options = LoginOptions(
             countsFoundRows: capabilities.contains(.foundRows), sendsFiles: capabilities.contains(.localFiles),
             collation: try service.environment.handshakeCollations.collation(forID: collationID))
-        options.ignoresSpace = capabilities.contains(.ignoreSpace)
+        (options.ignoresSpace, options.isInteractive) = (capabilities.contains(.ignoreSpace), capabilities.contains(.interactive))
         return options
     }
 

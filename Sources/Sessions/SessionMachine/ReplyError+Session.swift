@@ -97,3 +97,7 @@ extension ReplyError {
         }
     }
 }
+
+extension ReplyError {
+    package static let gatewayHasNoDatabase: ReplyError = ReplyError(.adminRefused, "a gateway has no database; connect to a node")
+}

@@ -4,7 +4,7 @@ package import EventLoop
 import MariaDBConnector
 import NodeConfig
 import NodeLogging
-package import PeerProtocol
+import PeerProtocol
 import TLS
 
 /// Manages the sessions of one event loop: admits them, disconnects idle and stalled ones, and drains them at shutdown.
@@ -71,24 +71,15 @@ package final class ClientService {
         slots.acquireSlot(session.identity.maySendRequests ? nil : makeAnonymousEntry(session), anonymousPerHostMax: max(1, anonymousPerHostMax))
     }
 
-    /// Answers a `.forwarded` or `.gateway-session` greeting. If the session is accepted, all later replies use the forwarding protocol.
-    ///
-    /// - Returns: the version, if it was accepted. With `ForwardingVersion.frames`, the channel has another handler from now on.
-    package func acceptForwarding(of session: ClientSession, from origin: ForwardingOrigin, version offered: Int, over channel: Channel)
-        -> ForwardingVersion?
-    {
-        let version: ForwardingVersion
-        do throws(ReplyError) { version = try session.admit(origin, version: offered, over: channel) } catch {
-            session.answer(error)
-            return nil
-        }
-        session.answer(ForwardingGreeting.acceptanceReply(version, environment.node))
-        guard channel.isOpen else { return nil }
-        let replies: ForwardedReplies = ForwardedReplies(channel, version)
-        let frontEnd: ForwardedFrontEnd? = version == .frames ? ForwardedFrontEnd(channel, from: origin, self, session, replies) : nil
+    /// Answers a `.forwarded` or `.gateway-session` greeting. If the session is accepted, the channel has another handler from now on.
+    package func acceptForwarding(of session: ClientSession, from origin: ForwardingOrigin, version: Int, over channel: Channel) {
+        do throws(ReplyError) { try session.admit(origin, version: version, over: channel) } catch { return session.answer(error) }
+        session.answer(ForwardingGreeting.acceptanceReply(environment.node))
+        guard channel.isOpen else { return }
+        let replies: ForwardedReplies = ForwardedReplies(channel)
+        let frontEnd: ForwardedFrontEnd = ForwardedFrontEnd(channel, from: origin, self, session, replies)
         session.beginForwarding(to: replies, through: frontEnd)
-        if let frontEnd { channel.replaceHandler(to: frontEnd) }
-        return version
+        channel.replaceHandler(to: frontEnd)
     }
 
     /// Disconnects the client that has been connected longest without logging in, on whichever loop it is.
@@ -216,6 +207,7 @@ package final class ClientService {
             environment.log.logAndAudit("a client was disconnected whose certificate counts no more", ["who": identity.auditName])
             session.close()
         }
+        if session.hasExceededServerIdleLimit { session.client?.closeWhenSent() }
         if idleMs > 0, identity.isConnected, session.isIdle, !session.readsBinlog, nowMs - session.lastActiveAtMs > idleMs {
             session.disconnect(with: ReplyError(.idleTimeout, "no request came for \(idleMs) ms (limits.idleMs); connect again"))
         }

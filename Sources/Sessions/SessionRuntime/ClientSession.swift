@@ -187,17 +187,15 @@ package final class ClientSession: IterationEndWork {
         }
     }
 
-    func admit(_ origin: ForwardingOrigin, version offered: Int, over channel: Channel) throws(ReplyError) -> ForwardingVersion {
+    func admit(_ origin: ForwardingOrigin, version offered: Int, over channel: Channel) throws(ReplyError) {
         switch origin {
         case .slave(let id):
             guard environment.sharedState.encryption.allowsNodeConnection(channel) else { throw .authRequired }
-            let version: ForwardingVersion = try ForwardingGreeting.admit(id, version: offered, environment.node)
+            try ForwardingGreeting.admit(id, version: offered, environment.node)
             forwardingSlave = id
-            return version
         case .gateway(let instance):
             let admission: AdmittedGateway? = environment.sharedState.admission(of: instance)
             scope.gateway = try ForwardingGreeting.admit(admission, keyID: channel.transport?.gatewayKeyID, version: offered, environment.node)
-            return .frames
         }
     }
 
@@ -237,7 +235,10 @@ package final class ClientSession: IterationEndWork {
         return target
     }
 
-    package func prepareBinlog(_ done: @escaping (ReplyError?) -> Void) { environment.callDelegate({ $0.prepareBinlog($1) }, done: done) }
+    package func prepareBinlog(_ done: @escaping (ReplyError?) -> Void) {
+        guard !environment.isGateway else { return done(.gatewayHasNoDatabase) }
+        environment.callDelegate({ $0.prepareBinlog($1) }, done: done)
+    }
 
     package func findRetainedEvents(after position: Position, _ done: @escaping (RetainedEvents?) -> Void) {
         environment.callDelegate({ $1($0.retainedEvents(after: position)) }, done: done)
@@ -459,8 +460,7 @@ package final class ClientSession: IterationEndWork {
 
     /// Turns the session's user variables into settings, which outlive a switchover. Returns whether that is still in progress.
     private func carriesVariables(graceMs: Int) -> Bool {
-        guard scope.state.needsVariablesCarried, !scope.state.isForwarded || scope.forwardedIdentity?.level ?? .statements >= .checkedReplay
-        else { return false }
+        guard scope.state.needsVariablesCarried else { return false }
         let carrier = variableCarrier ?? UserVariableCarrier(scope, statementDriver)
         variableCarrier = carrier
         let isInGrace = EventLoop.nowMs() - (environment.switchoverBeganAtMs ?? 0) < graceMs
@@ -544,6 +544,14 @@ extension ClientSession: StatementPipeline {
         }
         // The next request begins at the end of the loop's turn. Beginning it here would recurse deeply if many requests finish at once.
         if mayHaveMoreRequests || environment.conditions.isStopping { environment.loop.runAtIterationEnd(self) }
+    }
+
+    /// Whether a driver has been idle for longer than the server's `wait_timeout`. One that has set its own has a timer.
+    var hasExceededServerIdleLimit: Bool {
+        guard let limitMs = scope.serverIdleLimitMs, isDriver, waitTimeoutTimer == nil, !scope.state.isForwarded, identity.maySendRequests else {
+            return false
+        }
+        return isIdle && !readsBinlog && EventLoop.nowMs() - lastActiveAtMs > limitMs
     }
 
     func replayEnded() {

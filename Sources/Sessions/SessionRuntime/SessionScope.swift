@@ -2,6 +2,7 @@ import Authentication
 import ClusterModel
 import EventLoop
 import MariaDBConnector
+import MySQLProtocol
 import NodeCore
 import PeerProtocol
 import SessionMachine
@@ -16,9 +17,11 @@ final class SessionScope {
     var machine: SessionMachine
     /// This node's number for the session, which is part of its ID.
     let number: UInt32
-    /// On the master: the ID that a forwarded session has on its slave. A slave of release 0.1.0 does not send it.
+    /// On the master: the ID that a forwarded session has on its slave.
     var forwardedID: SessionID? { forwardedIdentity?.id }
     var forwardedIdentity: ForwardedIdentity?
+    /// The server's `wait_timeout` or `interactive_timeout` for this session, if an operator has set it.
+    var serverIdleLimitMs: Int? { state.loginOptions.isInteractive ? environment.defaults.interactiveTimeoutMs : environment.defaults.waitTimeoutMs }
     /// On the master: the gateway that forwards this session, if one does.
     var gateway: AdmittedGateway?
     /// Nil except on a gateway.

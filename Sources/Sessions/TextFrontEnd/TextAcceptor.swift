@@ -23,9 +23,10 @@ package struct TextAcceptor {
     private static let operatorConnectionsMax = 16
 
     let service: ClientService
-    let peerHandler: any PeerConnectionHandler
+    /// Nil on a gateway, which has no node port.
+    let peerHandler: (any PeerConnectionHandler)?
 
-    package init(_ service: ClientService, _ nodes: any PeerConnectionHandler) {
+    package init(_ service: ClientService, _ nodes: (any PeerConnectionHandler)? = nil) {
         self.service = service
         self.peerHandler = nodes
     }

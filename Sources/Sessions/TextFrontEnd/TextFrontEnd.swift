@@ -17,8 +17,6 @@ final class TextFrontEnd: ChannelHandler, FrontEnd {
     private let channel: Channel
     private let replies: TextReplies
     private var reader = RequestReader(lineBytesMax: 0)
-    /// Whether the peer is a slave that forwards its client's requests in `ForwardingVersion.text`.
-    private var isForwarded = false
     private var hasReceivedRequest = false
     private(set) lazy var session = acceptor.service.newSession(self, replies)
 
@@ -58,8 +56,6 @@ final class TextFrontEnd: ChannelHandler, FrontEnd {
         case .command(.link(let version)): handOverNodeConnection { $0.acceptReplicationLink($1, version: version, rest: $2) }
         case .command(.peer(let version)): handOverNodeConnection { $0.acceptPeerConnection($1, version: version, rest: $2) }
         case .command(.gatewayLink(let version)): handOverNodeConnection { $0.acceptGatewayLink($1, version: version, rest: $2) }
-        case .sql(let bytes)? where isForwarded:
-            return session.accept(ForwardedRequest(releasedBody: bytes)) ?? nextRequest(bytesMax: bytesMax)
         case let request?: return ClientRequest(request)
         case nil: break
         }
@@ -95,7 +91,7 @@ final class TextFrontEnd: ChannelHandler, FrontEnd {
 
     /// Moves a connection from another node off this client loop and onto the node's main event loop.
     private func handOverNodeConnection(_ take: @escaping @LoopActor @Sendable (any PeerConnectionHandler, Connection, [UInt8]) -> Void) {
-        let nodes = acceptor.peerHandler
+        guard let nodes = acceptor.peerHandler else { return channel.close() }
         let rest = reader.drainRemainingBytes()
         session.connectionEnded()
         guard let connection = channel.detachConnection() else { return }
@@ -105,9 +101,7 @@ final class TextFrontEnd: ChannelHandler, FrontEnd {
     func requestAtEndOfInput() -> ClientRequest? { reader.finishInput().map { enforceTLSPolicy(of: $0) ?? ClientRequest($0) } }
     var unreadBytes: Int { reader.unreadBytes }
 
-    func dropIncompleteRequest() -> Bool {
-        (!isForwarded || ForwardedRequest.isStatement(releasedBodyPrefix: reader.partialBody)) && reader.discardPartialRequest()
-    }
+    func dropIncompleteRequest() -> Bool { reader.discardPartialRequest() }
 
     func perform(_ command: Command) {
         switch command {
@@ -115,9 +109,9 @@ final class TextFrontEnd: ChannelHandler, FrontEnd {
             replies.writer.format = format
             session.answer(.format(format))
         case .forwarded(let slave, let version):
-            isForwarded = acceptor.service.acceptForwarding(of: session, from: .slave(slave), version: version, over: channel) == .text || isForwarded
+            acceptor.service.acceptForwarding(of: session, from: .slave(slave), version: version, over: channel)
         case .gatewaySession(let instance, let version):
-            _ = acceptor.service.acceptForwarding(of: session, from: .gateway(instance: instance), version: version, over: channel)
+            acceptor.service.acceptForwarding(of: session, from: .gateway(instance: instance), version: version, over: channel)
         default: session.answer(ReplyError(.badRequest, "this command is not available here"))
         }
     }

@@ -17,12 +17,9 @@ package struct Repository: Sendable {
     package struct Founder {
         let name: String
         let id: String
-        let format: Format
-
-        package init(name: String, id: String, format: Format) {
+        package init(name: String, id: String) {
             self.name = name
             self.id = id
-            self.format = format
         }
     }
 
@@ -56,9 +53,7 @@ package struct Repository: Sendable {
         }
         var found: [UInt8]? = try store.find(repositoryHeaderName)
         if found == nil, let founder {
-            // Release 0.2.0 does not trim its key.
-            let bytes: [UInt8]? = founder.format == .first ? key?.untrimmedBytes : key?.bytes
-            found = Fields.encode(["format": founder.format.rawValue, "cluster": founder.name, "id": founder.id, "key": check(bytes, founder.id)])
+            found = Fields.encode(["format": Format.second.rawValue, "cluster": founder.name, "id": founder.id, "key": check(key?.bytes, founder.id)])
             try store.put(repositoryHeaderName, found ?? [])
         }
         guard let header = found.map(Fields.decode) else {

@@ -23,8 +23,8 @@ package struct ServerEnvironment: Equatable, Sendable {
     package var timeZone: TimeZone?
     /// The libraries of the loaded plugins, in order.
     package var plugins: [String] = []
-    /// The cluster settings that can affect a replay.
-    package var clusterSettings: [String: String] = [:]
+    /// The global variables that can affect a replay.
+    package var globals: [String: String] = [:]
     package var clusterName: String?
     /// The configuration keys that all nodes share, each as JSON.
     package var nodeSettings: [String: String] = [:]
@@ -41,14 +41,14 @@ package struct ServerEnvironment: Equatable, Sendable {
         series = fields["series"]
         timeZone = fields["zone_rules"].flatMap { Digests.decodedBase64($0) }.map { .rules($0) } ?? fields["zone"].map { .variable($0) }
         plugins = list("plugins")
-        clusterSettings = Fields.group("global.", in: fields)
+        globals = Fields.group("global.", in: fields)
         clusterName = fields["cluster"]
         nodeSettings = Fields.group("node.", in: fields)
     }
 
     package var fields: [String: String] {
         var fields: [String: String] = Fields.prefixed("--", options)
-        fields.merge(Fields.prefixed("global.", clusterSettings)) { $1 }
+        fields.merge(Fields.prefixed("global.", globals)) { $1 }
         fields.merge(Fields.prefixed("node.", nodeSettings)) { $1 }
         fields["secret_options"] = secretOptionNames.joined(separator: ",")
         fields["series"] = series

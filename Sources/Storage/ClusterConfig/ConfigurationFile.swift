@@ -1,6 +1,9 @@
+package import ClusterModel
 import DataDirectory
 import Digests
-package import NodeConfig
+import JSONCoding
+import NodeConfig
+import Release030Commands
 package import SystemIO
 
 /// The reason why a node cannot read or use its settings.
@@ -24,13 +27,13 @@ package struct ConfigurationFile: Sendable {
         let path: String = directory + "/" + Self.name
         let advice: String = "delete it, and the node fetches it from the master"
         guard let text = try readStateFile(path, advice: advice) else { return ClusterConfiguration() }
-        guard let configuration = ClusterConfiguration(text: text) else { throw ConfigurationFailure("\(path) is malformed; \(advice)") }
+        guard let configuration = ClusterConfiguration(stored: text) else { throw ConfigurationFailure("\(path) is malformed; \(advice)") }
         return configuration
     }
 
     package func store(_ configuration: ClusterConfiguration) throws(SystemError) {
         try writeFiles(of: configuration)
-        try TextFile.replaceChecksummed(directory + "/" + Self.name, with: configuration.text)
+        try TextFile.replaceChecksummed(directory + "/" + Self.name, with: JSON.line(configuration) + "\n")
     }
 
     /// A replaced backup key is kept under another name, because an earlier repository still needs it.
@@ -70,5 +73,15 @@ func readStateFile(_ path: String, advice: String) throws(ConfigurationFailure) 
     case nil: return nil
     case .checked(let text)?: return text
     case .unchecked?: throw ConfigurationFailure("\(path) is damaged: it has no checksum; \(advice)")
+    }
+}
+
+extension ClusterConfiguration {
+    /// A file of release 0.3.0 is read as a document that no master has stamped. The first master then combines those of all members.
+    init?(stored text: some StringProtocol) {
+        guard let stored = text.hasPrefix("{") ? JSON.decode(text.utf8) : ClusterConfiguration(releasedText: text), stored.isWithinLimits else {
+            return nil
+        }
+        self = stored
     }
 }

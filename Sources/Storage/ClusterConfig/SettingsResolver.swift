@@ -1,3 +1,4 @@
+package import ClusterModel
 package import NodeConfig
 
 /// Combines a node's own configuration with the cluster's, and with a rotated secret.

@@ -1,5 +1,7 @@
+package import ClusterModel
 import DataDirectory
-package import NodeConfig
+import JSONCoding
+import NodeConfig
 import SystemIO
 
 /// Keeps a value of the cluster from leaving a node unable to start.
@@ -27,13 +29,13 @@ package struct StartTrial: Sendable {
     package init(_ configuration: ClusterConfiguration, directory: String) {
         startedPath = directory + "/cluster.config.started"
         trialPath = directory + "/cluster.config.trial"
-        let started: ClusterConfiguration = (try? readStateFile(startedPath, advice: "")).flatMap { ClusterConfiguration(text: $0) } ?? .init()
+        let started: ClusterConfiguration = (try? readStateFile(startedPath, advice: "")).flatMap { ClusterConfiguration(stored: $0) } ?? .init()
         proven = started
         let wanted: ClusterConfiguration = configuration.filter(ClusterKeys.needsRestart)
         let earlier: [Substring] = (try? readStateFile(trialPath, advice: ""))?.split(separator: "\n", maxSplits: 1) ?? []
         FileIO.removeIfPresent(trialPath)
         guard wanted.values != started.values else { return }
-        if earlier.count == 2, ClusterConfiguration(text: earlier[1])?.values == wanted.values {
+        if earlier.count == 2, ClusterConfiguration(stored: earlier[1])?.values == wanted.values {
             let keys: [String] = wanted.keys.filter { wanted[$0] != started[$0] }
             failure = Failure(reason: String(earlier[0]), keys: keys, tried: wanted.values)
         } else {
@@ -55,7 +57,7 @@ package struct StartTrial: Sendable {
 
     /// The node serves clients.
     package mutating func succeeded() {
-        if let tried { try? TextFile.replaceChecksummed(startedPath, with: tried.text) }
+        if let tried { try? TextFile.replaceChecksummed(startedPath, with: JSON.line(tried)) }
         cancelled()
     }
 
@@ -73,6 +75,6 @@ package struct StartTrial: Sendable {
     @discardableResult private func record(_ reason: String) -> Bool {
         guard let tried else { return false }
         let line: String = reason.prefix(2000).split(whereSeparator: \.isWhitespace).joined(separator: " ")
-        return (try? TextFile.replaceChecksummed(trialPath, with: line + "\n" + tried.text)) != nil
+        return (try? TextFile.replaceChecksummed(trialPath, with: line + "\n" + JSON.line(tried))) != nil
     }
 }

@@ -55,11 +55,11 @@ package struct Membership: Sendable {
     /// An operator renames the file to this path to have the list bootstrapped again.
     private var setAsideListPath: String { path + ".wrong" }
 
-    package var configuration: Configuration { list.configuration }
+    package var memberSet: MemberSet { list.memberSet }
     package var removedMembers: [MemberList.RemovedMember] { list.removedMembers }
 
     /// The UUIDs of the members' data directories.
-    package var memberUUIDs: [NodeID: String] { Dictionary(configuration.members.map { ($0.id, $0.uuid) }) { first, _ in first } }
+    package var memberUUIDs: [NodeID: String] { Dictionary(memberSet.members.map { ($0.id, $0.uuid) }) { first, _ in first } }
 
     private static func read(_ text: String, _ own: NodeIdentity) throws(Problem) -> MemberList {
         guard let list = parse(text) else { throw .unreadable }
@@ -71,7 +71,7 @@ package struct Membership: Sendable {
 
     /// Returns nil if the text is not a list. `MemberList.validationError` checks whether the list is consistent.
     package static func parse(_ text: String) -> MemberList? {
-        var stamp = ConfigurationStamp(epoch: .first, version: 0)
+        var stamp = MemberSetStamp(epoch: .first, version: 0)
         var members: [Member] = []
         var removed: [MemberList.RemovedMember] = []
         var isForced = false
@@ -82,7 +82,7 @@ package struct Membership: Sendable {
             let words = line.split(separator: " ").map(String.init)
             if words.count == 2, words[0] == "stamp" {
                 isForced = words[1].hasSuffix(forcedSuffix)
-                guard let found = ConfigurationStamp(text: isForced ? words[1].dropLast(forcedSuffix.count) : words[1][...]) else { return nil }
+                guard let found = MemberSetStamp(text: isForced ? words[1].dropLast(forcedSuffix.count) : words[1][...]) else { return nil }
                 stamp = found
                 guard let stated = QuorumPolicy(words: words[1].split(separator: ".")) else { return nil }
                 policy = stated
@@ -101,16 +101,16 @@ package struct Membership: Sendable {
                 members.append(Member(id: id, uuid: words[0], address: address, kind: kind))
             }
         }
-        return MemberList(Configuration(stamp: stamp, members: members, policy: policy), removed: removed, isForced: isForced, split: split)
+        return MemberList(MemberSet(stamp: stamp, members: members, policy: policy), removed: removed, isForced: isForced, split: split)
     }
 
     package static func text(_ list: MemberList) -> String {
-        let members = list.configuration.members.map { "\($0.uuid) \($0.id) \($0.address) \($0.kind.nameInFile)\n" }
+        let members = list.memberSet.members.map { "\($0.uuid) \($0.id) \($0.address) \($0.kind.nameInFile)\n" }
         let gone = list.removedMembers.map { "\($0.uuid) \($0.id) \($0.address) removed\n" }
         let suffix: String =
-            (list.configuration.policy.words + (list.split.map { [$0.text] } ?? [])).map { "." + $0 }.joined()
+            (list.memberSet.policy.words + (list.split.map { [$0.text] } ?? [])).map { "." + $0 }.joined()
             + (list.isFromForcedPromotion ? forcedSuffix : "")
-        return "stamp \(list.configuration.stamp)\(suffix)\n" + (members + gone).joined()
+        return "stamp \(list.memberSet.stamp)\(suffix)\n" + (members + gone).joined()
     }
 
     /// Earlier versions ignore this suffix when they parse the stamp.
@@ -145,8 +145,8 @@ package struct Membership: Sendable {
                 isFromMaster && self.list.isFromForcedPromotion && (!list.isFromForcedPromotion || list.split?.id != self.list.split?.id)
             // A node of release 0.3.0 stores and passes on a list without its policy.
             let addsPolicy: Bool =
-                list.configuration.stamp == configuration.stamp && configuration.policy.words.isEmpty && !list.configuration.policy.words.isEmpty
-            guard replacesForced || addsPolicy || list.configuration.stamp > configuration.stamp else { return .ignored }
+                list.memberSet.stamp == memberSet.stamp && memberSet.policy.words.isEmpty && !list.memberSet.policy.words.isEmpty
+            guard replacesForced || addsPolicy || list.memberSet.stamp > memberSet.stamp else { return .ignored }
             if let fault = list.validationError(for: own) { throw .fault(fault) }
             return .newer(list)
         } catch {

@@ -1,49 +1,12 @@
 import ClusterHarness
 import Testing
 
-private struct Setup {
-    let machines: Machines
-    let port = Ports.next(), sqlPort = Ports.next(), gatewayPort = Ports.next()
-
-    func options(_ id: Int) -> String {
-        "--listen 127.0.0.\(id):\(port) --mysql-master-listen off --mysql-listen 127.0.0.\(id):\(sqlPort) --http-listen off "
-            + "--config n\(id).json --data n\(id) --memory 512M --no-start"
-    }
-
-    func start(_ id: Int, _ variables: [String] = []) throws { try machines.start("n\(id)", variables, ["--config", "n\(id).json"]) }
-
-    func initialize() throws {
-        try machines.succeed("umask 077; echo secret > password; ddbnode init \(options(1)) --admin-password-file password")
-        try start(1)
-        try waitUntil("it serves", within: 120) { machines.shell("ddbnode status n1/").code == 1 }
-    }
-
-    func join(_ id: Int, _ variables: [String] = []) throws {
-        try machines.succeed("ddbnode join $(ddbnode token create n1/ | grep -o 'ddb1:[^ ]*') \(options(id))")
-        try start(id, variables)
-        try waitUntil("it listens") { machines.log("n\(id)").contains("msg=listening") }
-    }
-
-    func poolMiB(_ id: Int) -> String {
-        machines.shell("ddbnode console n\(id)/ -e .inspect --format tsv | awk '/^variable.innodb_buffer_pool_size/ {printf $2 / 1048576}'")
-            .output
-    }
-
-    func succeed(_ command: String, saying text: String, sourceLocation: SourceLocation = #_sourceLocation) {
-        machines.expect("ddbnode \(command) </dev/null", exitsWith: 0, saying: text, sourceLocation: sourceLocation)
-    }
-
-    func fail(_ command: String, code: Int32 = 1, saying text: String, sourceLocation: SourceLocation = #_sourceLocation) {
-        machines.expect("ddbnode \(command) </dev/null", exitsWith: code, saying: text, sourceLocation: sourceLocation)
-    }
-}
-
 extension ClusterTier {
     /// An operator changes a cluster from `init` and `join` without editing a file.
     @Suite struct ClusterConfigurationTests {
         @Test func `a setting and a new secret reach every node`() throws {
             try Machines.run { machines in
-                let setup = Setup(machines: machines)
+                let setup = InitializedNodes(machines: machines)
                 try setup.initialize()
                 try setup.join(2)
                 try waitUntil("it follows", within: 120) { machines.shell("ddbnode console n2/ -e .status").output.contains("All is well") }
@@ -57,7 +20,7 @@ extension ClusterTier {
 
         @Test func `settings, backups and rotations reach every node, and a writer behind a gateway sees no error`() throws {
             try Machines.run { machines in
-                let setup = Setup(machines: machines)
+                let setup = InitializedNodes(machines: machines)
                 try setup.initialize()
                 try setup.join(2)
                 try setup.join(3, ["DDBNODE_LOG_SLOW_MS=7"])
@@ -87,7 +50,7 @@ extension ClusterTier {
             }
         }
 
-        private func changeValues(_ setup: Setup) throws {
+        private func changeValues(_ setup: InitializedNodes) throws {
             setup.fail("config diff n1/", saying: "from its environment")
             setup.succeed("config set n2/ log.slowMs 250", saying: "Node 3 keeps 7, because its environment overrides the cluster")
             setup.succeed("config get n3/ log.slowMs --json", saying: #""value":250,"cluster_value":250"#)
@@ -116,26 +79,27 @@ extension ClusterTier {
             try setup.machines.succeed("cp good.json n2.json; ddbnode console n2/ -e .reload")
         }
 
-        private func restartForOptions(_ setup: Setup) throws {
+        private func restartForOptions(_ setup: InitializedNodes) throws {
             let pool = "database.options.innodb_buffer_pool_size"
-            setup.succeed("config set n1/ \(pool) 1000T", saying: "A restart is needed on nodes 1, 2 and 3")
+            setup.succeed("config set n1/ \(pool) 1000T --force", saying: "A restart is needed on nodes 1, 2 and 3")
             setup.fail("restart n1/ --rolling --yes", saying: "is withdrawn.\nThe remaining steps (3) were not run.")
             #expect(!setup.machines.log("n3").contains("msg=stopping"))
             setup.succeed("config get n1/ \(pool)", saying: "128M")
 
             setup.machines.kill("n3")
             setup.succeed("config set n1/ \(pool) 160M", saying: "The change reaches node 3")
+            setup.succeed("config set n1/ database.options.back_log 77", saying: "A restart is needed on nodes 1 and 2")
             setup.fail("rotate secret n1/", saying: "start or remove node 3")
             try setup.start(3)
             try waitUntil("node 3 has caught up by itself", within: 90) { setup.poolMiB(3) == "160" }
             try setup.machines.waitUntilHealthy("n1/")
-            setup.succeed("status n1/", saying: "A restart is pending on nodes 1 and 2 for \(pool).")
+            setup.succeed("status n1/", saying: "A restart is pending on nodes 1 and 2 for database.options.back_log")
             setup.succeed("restart n1/ --rolling --yes", saying: "Done.")
             #expect([1, 2, 3].map(setup.poolMiB) == ["160", "160", "160"])
             setup.succeed("config diff n1/", saying: "the same configuration")
         }
 
-        private func enableBackups(_ setup: Setup) throws {
+        private func enableBackups(_ setup: InitializedNodes) throws {
             let root = setup.machines.root
             setup.fail("backup enable n1/ --repository \(root)/password/x", saying: "Node 3: the repository")
             setup.fail("backup enable n1/ --repository \(root)/n2/backups", saying: "in its data directory")
@@ -151,7 +115,7 @@ extension ClusterTier {
             setup.succeed("doctor n1/", saying: "No problem")
         }
 
-        private func rotate(_ setup: Setup) throws {
+        private func rotate(_ setup: InitializedNodes) throws {
             let machines = setup.machines
             let (address, certificate) = (
                 "127.0.0.2:\(setup.port)", "openssl s_client -connect 127.0.0.3:\(setup.port) </dev/null 2>/dev/null | openssl x509"
@@ -170,7 +134,7 @@ extension ClusterTier {
             #expect(try machines.succeed(certificate) != before && machines.succeed(certificate) == machines.succeed("cat n3/certificate.pem"))
         }
 
-        private func replaceNode(_ setup: Setup) throws {
+        private func replaceNode(_ setup: InitializedNodes) throws {
             try setup.join(4)
             try waitUntil("it votes", within: 120) { setup.machines.shell("ddbnode switchover n1/ --to 4 --dry-run").code == 0 }
             setup.succeed("switchover n1/ --to 4 --yes", saying: "Node 4 is master")
@@ -198,7 +162,7 @@ extension LongTier {
     @Suite struct WithdrawalTests {
         @Test func `a value is withdrawn if the restarted node starts but does not work`() throws {
             try Machines.run { machines in
-                let setup = Setup(machines: machines)
+                let setup = InitializedNodes(machines: machines)
                 try setup.initialize()
                 try setup.join(2)
                 try setup.join(3)
@@ -212,8 +176,8 @@ extension LongTier {
 
                 // With this option in its own file, the node starts and cannot apply a write.
                 try machines.succeed(#"sed -i 's/^    "database": {/& "options": {"innodb_force_recovery": "6"},/' n2.json"#)
-                setup.succeed("config set n1/ database.options.table_open_cache 777", saying: "A restart is needed")
-                setup.fail("restart n1/ --rolling --yes --timeout 15", saying: "table_open_cache=777 is withdrawn. Node 2 still does not work")
+                setup.succeed("config set n1/ database.options.back_log 77", saying: "A restart is needed")
+                setup.fail("restart n1/ --rolling --yes --timeout 15", saying: "back_log=77 is withdrawn. Node 2 still does not work")
                 setup.succeed("config get n1/", saying: "no values")
                 #expect(!machines.log("n3").contains("msg=stopping"))
                 try machines.succeed("touch stop")

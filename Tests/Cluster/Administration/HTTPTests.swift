@@ -232,7 +232,7 @@ extension ClusterTier {
                 master.kill()
                 #expect(try killed("INSERT INTO d.t VALUES (1)", on: slave, waitingFor: "master") == "1317")
                 #expect(try killed("BEGIN", on: slave, waitingFor: "master") == "MASTER-UNREACHABLE")
-                #expect(try slave.connect().refused("NOT-READY", ".kill 2155872257").contains("node 1, which has session 2155872257, does not"))
+                #expect(try slave.connect().refused("NOT-READY", ".kill 1077936129").contains("node 1, which has session 1077936129, does not"))
             }
         }
 
@@ -338,7 +338,7 @@ extension ClusterTier {
                 try witness.launch()
                 try waitUntil("it is ready") { passed(witness) == "/liveness /readiness /health" }
                 for command in [".shutdown", ".restart", ".reload", ".events"] { try witness.connect().refused("ADMIN-REFUSED", command) }
-                for command in [".sessions", ".digests", ".pause", ".kill 2155872257"] {
+                for command in [".sessions", ".digests", ".pause", ".kill 1077936129"] {
                     #expect(try witness.connect().run(command).error?.code == witness.connect().run("DO 1").error?.code)
                 }
                 #expect(["/history", "/live"].map { witness.http($0).status } == [403, 403])

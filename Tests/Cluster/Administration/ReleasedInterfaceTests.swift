@@ -39,7 +39,7 @@ extension ClusterTier {
                 }
                 let version = "ddbnode \(try cluster.master.status("version")) (\(try cluster.master.status("commit")))\n"
                 #expect(Processes.shell("\(NodeProcess.binary) --version").output == version)
-                try waitUntil("the nodes agree on the protocol") { try cluster.slave(1).status("protocol.cluster") == "3" }
+                try waitUntil("the nodes agree on the protocol") { try cluster.slave(1).status("protocol.cluster") == "4" }
                 try Machines.run { try checkGateway(of: cluster, $0) }
             }
         }

@@ -66,7 +66,7 @@ extension ClusterTier {
                 #expect(try run("switchover", first, "--to 3 --yes").contains("will hand back"))
                 try waitUntil("site a has the master again") { [first.port, second.port].contains(cluster.leader?.port) }
                 try run("switchover", first, "--site b --yes")
-                #expect(try run("config get", copy, "failover.preferredSite") == "b\n")
+                #expect(try run("config get", copy, "failover.preferredSite 2>/dev/null") == "b\n")
                 try run("vote", first, "4 on --yes")
                 try run("vote", first, "2 off --yes")
                 try waitForMembers("1=voter 2=learner 3=voter 4=voter", on: third)

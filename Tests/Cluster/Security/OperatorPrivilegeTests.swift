@@ -33,9 +33,12 @@ extension LongTier {
         private static let changing = [
             ".switchover", ".switchover 99", ".remove 99", ".promote", ".promote force", ".rebuild", ".shutdown", ".events", ".restart", ".reload",
             ".pause", ".resume", ".digests", ".sessions", ".settings", ".history", ".inspect", ".token list", ".token create 60", ".on 1 .restart",
-            ".import status", ".import start", ".backup status", ".backup restore-table", ".acknowledge", ".reach 127.0.0.1:1",
+            ".import status", ".import abort",
+            #".control {"importing":{"body":{"start":{"body":{"address":"h:1","password":"p","trustedCAs":"","user":"u"}}}}}"#, ".backup status",
+            ".backup restore-table", ".acknowledge", ".reach 127.0.0.1:1",
             ".config get", ".config set", ".config backup-key", ".on 1 .config backup-key", ".rotate certificate", ".rotate accept",
-            ".vote 99 off",
+            ".vote 99 off", #".control {"config":{"body":{"get":{}}}}"#,
+            #".control {"config":{"body":{"change":{"body":{"isBackupAccess":false,"isForced":true,"values":{}}}}}}"#,
         ]
 
         /// Who may say a command, where clients have accounts.
@@ -46,7 +49,7 @@ extension LongTier {
             ".events": .operators, ".restart": .operators, ".reload": .operators, ".pause": .operators, ".resume": .operators, ".digests": .operators,
             ".sessions": .operators, ".settings": .operators, ".history": .operators, ".inspect": .operators, ".token": .operators, ".on": .operators,
             ".import": .operators, ".backup": .operators, ".acknowledge": .operators, ".reach": .operators, ".config": .operators,
-            ".rotate": .operators, ".vote": .operators,
+            ".rotate": .operators, ".control": .operators, ".vote": .operators,
             ".verify": .readers, ".whoami": .clients, ".cluster": .clients, ".kill": .clients,
             ".role": .clients, ".status": .clients, ".nodes": .clients, ".format": .clients, ".wait": .clients, ".sql": .clients, ".reset": .clients,
             ".consistency": .clients, ".max-staleness": .clients, ".id": .clients, ".outcome": .clients,

@@ -250,7 +250,8 @@ extension ClusterTier {
                 for (answer, more) in [("OK\n", String(repeating: "x", count: 1 << 16)), ("OK\n. hold=none\n", ""), ("OK\n\u{1}\0\0\0\0", "")] {
                     let liar = try FalseMaster(port: port, answer: answer, more: more)
                     defer { liar.stop() }
-                    try client.refused("CONNECTION-LOST", "INSERT INTO d.t (v) VALUES ('x')")
+                    // The session's identity comes first, so the statement has not been sent.
+                    try client.refused("MASTER-UNREACHABLE", "INSERT INTO d.t (v) VALUES ('x')")
                     #expect(try client.value("SELECT COUNT(*) FROM d.t") == "0", "reads go on")
                 }
                 #expect(slave.logs("the peer at 127.0.0.1:\(port) does not follow the forwarding protocol"))

@@ -76,9 +76,10 @@ final class Knocker: Sendable {
 
     private func greet(_ challenge: Frame.Challenge, _ descriptor: Int32) {
         let hello = Frame.Hello(
-            cluster: challenge.clusterName, uuid: uuid, id: 0, address: "127.0.0.1:1", nonce: [UInt8](repeating: 7, count: 32), proof: [])
+            cluster: challenge.clusterName, uuid: uuid, id: 0, address: "127.0.0.1:1", nonce: Frame.Hello.nonce([UInt8](repeating: 7, count: 32)),
+            proof: [])
         var bytes: [UInt8] = []
-        Frame.hello(hello).encode(into: &bytes)
+        for frame in [Frame.hello(hello), .profile(NodeProfile())] { frame.encode(into: &bytes) }
         write(bytes, to: descriptor)
     }
 }

@@ -11,20 +11,19 @@ struct Stranger {
     private static func hello(_ node: NodeProcess) -> Frame {
         .hello(
             Frame.Hello(
-                cluster: "ddb", uuid: uuid, id: 0, address: "127.0.0.1:1", nonce: [UInt8](repeating: 7, count: 32), proof: []))
+                cluster: "ddb", uuid: uuid, id: 0, address: "127.0.0.1:1", nonce: Frame.Hello.nonce([UInt8](repeating: 7, count: 32)), proof: []))
     }
 
     /// A link that joins, and asks for all of the log.
-    static func link(to node: NodeProcess) throws -> Client { try connect(to: node, ".link 1\n", .resume([])) }
+    static func link(to node: NodeProcess) throws -> Client { try connect(to: node, ".link 1\n", .profile(NodeProfile()), .resume([])) }
 
     /// A connection between peers, which asks for a copy of the database.
     static func snapshot(of node: NodeProcess) throws -> Client { try connect(to: node, ".peer 1\n", .snapshotWanted(.physical)) }
 
-    private static func connect(to node: NodeProcess, _ line: String, _ frame: Frame) throws -> Client {
+    private static func connect(to node: NodeProcess, _ line: String, _ frames: Frame...) throws -> Client {
         let client = try node.connect(timeout: 10)
         var bytes = Array(line.utf8)
-        hello(node).encode(into: &bytes)
-        frame.encode(into: &bytes)
+        for frame in [hello(node)] + frames { frame.encode(into: &bytes) }
         try client.send(bytes)
         return client
     }

@@ -1,6 +1,6 @@
 """Tests this build against the released commits, which it builds from the repository's history.
 
-It opens the data directories of each release, and rolls clusters forward under writes, with backups on where the release has them.
+It opens the data directories and backups of each release, and rolls clusters of the latest one forward under writes.
 """
 
 from __future__ import annotations
@@ -11,6 +11,7 @@ import os
 import re
 import shutil
 import signal
+import subprocess
 import threading
 import urllib.request
 from pathlib import Path
@@ -22,8 +23,8 @@ from ScriptHarness.releases import LATEST, release_binary
 
 # Oldest first.
 RELEASES = ["92cd3bd", "0543cd3", "a461fd2", "e8fe27b"]
-# The releases that run in one cluster with this build, each with the newest protocol version that it speaks.
-PROTOCOLS = {"0543cd3": "1", "a461fd2": "2", "e8fe27b": "3"}
+# Only the latest release runs in one cluster with this build. This is its protocol version.
+PROTOCOL = "3"
 CONFIGURATION = {"limits.statementMs": "30000", "database.options.innodb_log_buffer_size": "32M"}
 SETTINGS = {"database": {"options": {"innodb_buffer_pool_size": "64M", "innodb_log_file_size": "32M"}}}
 SCHEMA = ["CREATE DATABASE shop", "CREATE TABLE shop.t (id INT PRIMARY KEY)", "CREATE USER clerk@localhost IDENTIFIED BY 'secret'"]
@@ -109,9 +110,15 @@ def require_setting(nodes: Cluster, key: str, value: str) -> None:
 
 
 def stop_all(commit: str, new: str) -> None:
-    """This build opens the release's data directories, whether their nodes stopped or crashed."""
-    with cluster(SETTINGS) as nodes:
+    """This build opens the release's data directories, whether their nodes stopped or crashed, and continues its archive."""
+    with cluster(dict(SETTINGS)) as nodes:
+        repository, has_backups = nodes.home / "repository", RELEASES.index(commit) >= RELEASES.index("a461fd2")
+        if has_backups:
+            nodes.settings["backup"] = {"repository": str(repository)}
         writer = found(nodes, commit)
+        if has_backups:
+            old = release_binary(commit)
+            wait("the release has a base backup", lambda: "base backup of" in output(old, "backup", "list", "--repository", repository))
         nodes.nodes[2].stop(signal.SIGKILL)
         nodes.nodes[1].stop()
         nodes.nodes[0].stop()
@@ -135,6 +142,9 @@ def stop_all(commit: str, new: str) -> None:
             gateway.binary = new
             gateway.start()
             wait("the gateway serves", lambda: gateway.run_by_driver("SELECT 1") == "1")
+        if has_backups:
+            wait("the repository has format 2", lambda: repository_format(repository) == "2")
+            restore_and_compare(nodes, new, repository, set(writer.acknowledged))
         print(f"{commit}: its data directories open, with all {len(writer.acknowledged)} acknowledged rows", flush=True)
 
 
@@ -148,7 +158,7 @@ def meet_early_release(commit: str, new: str) -> None:
             log = next(node.log for node in nodes.nodes if node.binary == new)
 
             def names_release(log: Path = log) -> bool:
-                return "build older than 0543cd3" in log.read_text()
+                return "through 0.3.0, or stop all nodes" in log.read_text()
 
             wait("the log names the old release", names_release)
     print(f"{commit}: a node that meets it says so", flush=True)
@@ -182,7 +192,7 @@ def restore_and_compare(nodes: Cluster, binary: str, repository: Path, acknowled
     wait("the log is archived", lambda: (status := master.status())["backup.archived"] == status["applied"])
     for node in nodes.gateways + nodes.nodes:
         node.stop()
-    restored = Node(nodes.home, 4, binary, None, SETTINGS)
+    restored = Node(nodes.home, 9, binary, None, SETTINGS)
     del restored.settings["id"]
     nodes.nodes.append(restored)
     output(binary, "restore", "--repository", str(repository), "--data", str(restored.data))
@@ -192,19 +202,16 @@ def restore_and_compare(nodes: Cluster, binary: str, repository: Path, acknowled
 
 def roll_forward(commit: str, new: str) -> None:
     """The two releases replicate, forward writes, elect and give snapshots, in both directions."""
-    old, former_format = release_binary(commit), "2" if has_gateways(commit) else "1"
+    old = release_binary(commit)
     with cluster(dict(SETTINGS)) as nodes:
         repository, secret = nodes.home / "repository", nodes.home / "secret"
-        # The releases read this file differently.
         secret.write_text("\ufeffthe secret of these nodes\n\n")
         secret.chmod(0o600)
         nodes.settings["cluster"] = {"secretFile": str(secret)}
-        if commit != "0543cd3":
-            nodes.settings["backup"] = {"repository": str(repository)}
+        nodes.settings["backup"] = {"repository": str(repository)}
         writer = found(nodes, commit)
         first, second, third = nodes.nodes
-        if "backup" in nodes.settings:
-            wait("the old release has a base backup", lambda: "base backup of" in output(old, "backup", "list", "--repository", str(repository)))
+        wait("the old release has a base backup", lambda: "base backup of" in output(old, "backup", "list", "--repository", str(repository)))
 
         def settle() -> None:
             nodes.wait_until_well()
@@ -231,12 +238,15 @@ def roll_forward(commit: str, new: str) -> None:
         replace(second, new)
         settle()
         require(first.status()["epoch"] == epoch, "the upgrade of a slave deposed the master")
-        require(second.status()["protocol.cluster"] == PROTOCOLS[commit], "the cluster's protocol version rose too early")
-        if has_gateways(commit):
-            nodes.add_gateway(new)
-            for binary, node, value in ((old, second, "31000"), (new, first, "32000")):
+        require(second.status()["protocol.cluster"] == PROTOCOL, "the cluster's protocol version rose too early")
+        nodes.add_gateway(new)
+
+        def configure(first_value: int) -> None:
+            for value, (binary, node) in enumerate(((old, second), (new, first), (old, first), (new, second)), first_value):
                 output(binary, "config", "set", node.address, "limits.statementMs", value)
-                require_setting(nodes, "limits.statementMs", value)
+                require_setting(nodes, "limits.statementMs", str(value))
+
+        configure(31000)
         # Each of the two slaves gets its snapshot from the other one.
         rebuild(second)
         rebuild(third)
@@ -244,15 +254,14 @@ def roll_forward(commit: str, new: str) -> None:
         if nodes.master() is not second:
             nodes.master().run(".switchover 2")
         settle()
-        require(nodes.master() is second and second.status()["protocol.cluster"] == PROTOCOLS[commit], "the new release does not lead the old one")
+        require(nodes.master() is second and second.status()["protocol.cluster"] == PROTOCOL, "the new release does not lead the old one")
+        configure(32000)
         nodes.verify(new)
         replace(third, new)
         settle()
         crash_master()
-        require("backup" not in nodes.settings or repository_format(repository) == former_format, "the repository's format rose too early")
         replace(first, new)
         settle()
-        wait("the repository has format 2", lambda: "backup" not in nodes.settings or repository_format(repository) == "2")
         wait("all nodes use the new protocol", lambda: all(node.status()["protocol.cluster"] == node.status()["protocol"] for node in nodes.nodes))
         # A gateway keeps the key that the former release has issued.
         for gateway in nodes.gateways[:1]:
@@ -263,9 +272,54 @@ def roll_forward(commit: str, new: str) -> None:
         writer.finish()
         writer.require_nothing_lost()
         nodes.verify(new)
-        if "backup" in nodes.settings:
-            restore_and_compare(nodes, new, repository, set(writer.acknowledged))
+        restore_and_compare(nodes, new, repository, set(writer.acknowledged))
         print(f"{commit}: rolled forward, with all {len(writer.acknowledged)} acknowledged rows", flush=True)
+
+
+def follow_manual(commit: str, new: str) -> None:
+    """The manual's steps keep all settings, complete a pending change, and show no error to a session on either release's gateway."""
+    with cluster(dict(SETTINGS)) as nodes:
+        installed = nodes.home / "ddbnode"
+        shutil.copy(release_binary(commit), installed)
+        nodes.add(str(installed)).run(*SCHEMA)
+        nodes.add(str(installed))
+        nodes.add(str(installed))
+        nodes.wait_until_well()
+        gateways, address = [nodes.add_gateway(release_binary(commit)), nodes.add_gateway(new)], nodes.master().address
+        # In the release, SET GLOBAL hides an option, and every option waits for a restart.
+        nodes.master().run("SET GLOBAL time_zone = '+03:00'", "SET GLOBAL long_query_time = 7")
+        for option, value in (("innodb_log_buffer_size", "32M"), ("long_query_time", "5"), ("lock_wait_timeout", "77")):
+            reply = output(installed, "config", "set", address, f"database.options.{option}", value)
+            require("A restart is needed" in reply, f"{option} is not pending")
+        for gateway in gateways:
+            wait("the gateway serves", functools.partial(gateway.run_by_driver, "SELECT 1"))
+        script = """for row in $(seq $1 2 20000); do [ -e stop ] && break; echo "INSERT INTO shop.t VALUES ($row);"; echo $row >> sent
+            sleep 0.02; done | mariadb --no-defaults --skip-ssl -h$2 -P$3 -uapp 2>&1"""
+        sessions = [subprocess.Popen(["sh", "-c", script, "sh", str(first), gateway.host, str(gateway.mysql_port)], cwd=nodes.home, text=True,
+                                     stdout=subprocess.PIPE) for first, gateway in enumerate(gateways)]
+        try:
+            wait("the sessions write", lambda: {("0",), ("1",)} <= set(map(tuple, nodes.master().run("SELECT id FROM shop.t"))))
+            Path(shutil.copy(new, nodes.home / "next")).replace(installed)
+            output(installed, "restart", address, "--rolling", "--yes")
+            wait("all nodes use the new protocol", lambda: all(node.status()["protocol.cluster"] != PROTOCOL for node in nodes.nodes))
+        finally:
+            (nodes.home / "stop").touch()
+            errors = "".join(session.communicate(timeout=60)[0] for session in sessions)
+        require(not errors, f"a session got {errors}")
+        sent = sorted(map(int, (nodes.home / "sent").read_text().split()))
+        require([int(row[0]) for row in nodes.master().run("SELECT id FROM shop.t ORDER BY id")] == sent, "the rows differ from those that were sent")
+
+        def require_values(expected: str) -> None:
+            sql = "SELECT CONCAT_WS(' ', @@time_zone, ROUND(@@long_query_time), ROUND(@@innodb_log_buffer_size / 1048576), @@lock_wait_timeout)"
+            found = [node.run_by_driver(sql) for node in nodes.nodes + gateways]
+            require(set(found) == {expected}, f"new sessions have {found}, not {expected}")
+
+        require_values("+03:00 7 32 77")
+        output(installed, "config", "set", address, "database.options.long_query_time", "5")
+        require_values("+03:00 5 32 77")
+        output(installed, "config", "diff", address)
+        require(all('"stamp"' in (node.data / "cluster.config").read_text() for node in nodes.nodes), "a node has not migrated its file")
+    print(f"{commit}: the manual's upgrade has kept all settings, and {len(sent)} inserts through gateways got no error", flush=True)
 
 
 def replace_views(commit: str, new: str) -> None:
@@ -371,11 +425,14 @@ def main() -> None:
         record(arguments.record)
         return
     for commit in [LATEST] if arguments.releases == "latest" else reversed(RELEASES):
-        if commit in PROTOCOLS:
+        if commit == LATEST:
+            follow_manual(commit, new)
             roll_forward(commit, new)
-            (replace_views if has_gateways(commit) else serve_gateway_after_upgrade)(commit, new)
+            replace_views(commit, new)
         else:
             meet_early_release(commit, new)
+        if commit in ("0543cd3", "a461fd2"):
+            serve_gateway_after_upgrade(commit, new)
         stop_all(commit, new)
 
 

@@ -9,6 +9,8 @@ import MySQLProtocol
 import NodeConfig
 import PeerProtocol
 import PeerTransport
+import Release030Commands
+import Release030Peers
 import Replication
 import StatementGate
 import TLS
@@ -79,7 +81,7 @@ private func http(_ input: UnsafeRawBufferPointer) {
     precondition(pieces == read { $0(whole(input)) }, "requests depend on how their bytes are cut")
     for request in pieces.0 {
         _ = (request.credentials, request.isCrossOrigin, request.hasAddressAsHost, request.query["lag"].map { LagLimit($0) })
-        if !request.body.isEmpty { _ = FlatJSON.members(of: request.body) }
+        if !request.body.isEmpty { _ = JSON.members(of: request.body) }
     }
 }
 
@@ -151,13 +153,18 @@ private func peers(_ input: UnsafeRawBufferPointer) {
     let text = String(decoding: input, as: UTF8.self)
     _ = Membership.parse(text)
     let fields = text.split(separator: "\t", omittingEmptySubsequences: false).map { $0 == "-" ? nil : String($0) }
-    _ = (PeerRequest(fields), ElectionReply(fields), VerifyScope(text))
-    _ = NodeReport(rows: [fields, fields, fields, fields])
+    _ = (
+        VerifyScope(text), JSON.decode(input, as: PeerRequest.self), JSON.decode(input, as: PeerReply.self),
+        JSON.decode(input, as: GatewayMessage.self)
+    )
+    for request in [PeerRequest(releasedFields: fields), .election(.peerStatus), .monitoring(.report)].compactMap(\.self) {
+        _ = PeerReply(releasedRows: [fields, fields, fields, fields], to: request)
+    }
 }
 
 private func forwarded(_ input: UnsafeRawBufferPointer) {
     _ = ForwardedRequest(input)
-    for version in [ForwardingVersion.text, .frames] { _ = ForwardedReply(input, version) }
+    _ = ForwardedReply(input)
     for format in [RowPackets.Format.binary, .text(columnCount: 2)] { RowPackets(leading: input, format)?.forEach { _ in } }
 }
 
@@ -176,7 +183,7 @@ nonisolated(unsafe) private let tlsRoom = UnsafeMutableRawBufferPointer.allocate
 
 private func config(_ input: UnsafeRawBufferPointer) {
     _ = SettingsSource(file: "node.json").load(Array(input))
-    _ = ClusterConfiguration(text: String(decoding: input, as: UTF8.self)).map { SettingsSource(file: nil).load(cluster: $0.values) }
+    _ = ClusterConfiguration(releasedText: String(decoding: input, as: UTF8.self)).map { SettingsSource(file: nil).load(cluster: $0.values) }
 }
 
 private func state(_ input: UnsafeRawBufferPointer) {

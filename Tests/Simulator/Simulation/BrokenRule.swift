@@ -45,6 +45,12 @@ package enum BrokenRule: String, CaseIterable, Sendable {
     case preferenceIgnored = "preference-ignored"
     /// The member list has no `replication.acks`, so each node judges by its own.
     case acksJudgedAlone = "acks-judged-alone"
+    /// A new master takes its own copy of the cluster's configuration for the latest.
+    case configurationNotRead = "configuration-not-read"
+    /// A member stores the configuration of a former master.
+    case formerMasterConfigures = "former-master-configures"
+
+    var concernsConfiguration: Bool { [.configurationNotRead, .formerMasterConfigures].contains(self) }
 
     /// The scenario in which the rule matters.
     var scenario: Scenario {

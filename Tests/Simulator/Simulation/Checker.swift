@@ -103,8 +103,8 @@ extension SimulatedCluster {
     func check(_ list: MemberList, of node: SimulatedNode) {
         checkVotes(in: list)
         if let fault = list.validationError(for: node.folder.identity) { checker.report("the list of \(node.name) can't be: \(fault)") }
-        if node.leading != nil, list.configuration.member(node.id)?.uuid != node.folder.uuid {
-            checker.report("\(node.name) leads and is not in its own list: \(list.configuration.explanation)")
+        if node.leading != nil, list.memberSet.member(node.id)?.uuid != node.folder.uuid {
+            checker.report("\(node.name) leads and is not in its own list: \(list.memberSet.explanation)")
         }
     }
 }

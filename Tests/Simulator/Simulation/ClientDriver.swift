@@ -23,7 +23,7 @@ extension SimulatedNode {
     func answerReads() {
         guard let leading else { return }
         let peers = leading.peers.values
-        let answered = configuration.newestMajorityHeartbeat(to: id, sent: leading.reads.lastHeartbeatNumber) { voter in
+        let answered = memberSet.newestMajorityHeartbeat(to: id, sent: leading.reads.lastHeartbeatNumber) { voter in
             peers.first { $0.member.id == voter }?.ack.heartbeat ?? 0
         }
         for read in self.leading?.reads.releaseReads(cluster.breaks(.readWithoutRound) ? .max : answered) ?? [] {
@@ -35,7 +35,7 @@ extension SimulatedNode {
     /// A planned switch: no new writes from now on; the one that holds most is asked to stand once it holds all.
     func handOver() {
         guard let leading, leading.isServing, leading.successor == nil else { return }
-        let others = configuration.dataVoters.filter { $0 != id && configuration.member($0).flatMap(cluster.node)?.isManual != true }
+        let others = memberSet.dataVoters.filter { $0 != id && memberSet.member($0).flatMap(cluster.node)?.isManual != true }
         let target = others.max { leading.quorum.position(of: $0) < leading.quorum.position(of: $1) }
         if let target { handOver(to: target) }
     }

@@ -24,6 +24,7 @@ enum OwnEvent {
     /// The request may be repeated. A real node does that only if it has no reply.
     case voteOverdue(VoteRequest, NodeID)
     case heartbeat
+    case configurationOverdue(Int)
     case dial(Int)
     case persisted
     case synced(count: Int, cuts: Int)
@@ -61,12 +62,14 @@ enum Datagram {
     case verdict(SplitVerdict, Epoch, MemberList, number: Int)
     /// The sender has left the side of this forced promotion, and now has this list.
     case undone(WriterID, MemberList)
+    case configuration(ConfigurationMessage, number: Int)
 
     /// Else it is an answer.
     var isAsked: Bool {
         switch self {
         case .election(.voteReply), .members, .epoch, .recorded, .yielded, .claim, .verdict, .undone: false
-        case .election, .leads, .epochWanted, .record: true
+        case .configuration(.copy, _), .configuration(.verdict, _): false
+        case .election, .leads, .epochWanted, .record, .configuration: true
         }
     }
 }
@@ -102,5 +105,5 @@ struct Ack {
     var received = Position.start
     /// The last heartbeat that it heard.
     var heartbeat: UInt64 = 0
-    var members = Configuration.unknown.stamp
+    var members = MemberSet.unknown.stamp
 }

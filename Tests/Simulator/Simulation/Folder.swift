@@ -10,6 +10,7 @@ struct Folder {
     var id: NodeID?
     var list = MemberList.unknown
     var hardState = HardState.initial
+    var configuration: ClusterConfiguration = ClusterConfiguration()
     /// It leads, or led last: its database may hold what no other node has.
     var wrote = false
     /// Others may have had what its database wrote before its disk had it.
@@ -59,11 +60,11 @@ extension SimulatedNode {
     func offered(_ list: MemberList, isFromMaster: Bool = false) {
         // One that was not let in yet has none; a node that leads knows best, unless the list is that of a later leader.
         guard folder.id != nil, side.mayInstall(list, isFromMaster: isFromMaster) else { return }
-        if leading != nil { return perform(election.observeEpoch(list.configuration.stamp.epoch, nowMs: nowMs)) }
-        guard list.configuration.stamp > configuration.stamp || isFromMaster && list.split?.id != folder.list.split?.id else { return }
+        if leading != nil { return perform(election.observeEpoch(list.memberSet.stamp.epoch, nowMs: nowMs)) }
+        guard list.memberSet.stamp > memberSet.stamp || isFromMaster && list.split?.id != folder.list.split?.id else { return }
         switch list.validationError(for: folder.identity) {
         case nil:
-            if folder.hasYielded, configuration.member(id)?.kind == .learner, list.configuration.member(id)?.kind == .voter {
+            if folder.hasYielded, memberSet.member(id)?.kind == .learner, list.memberSet.member(id)?.kind == .voter {
                 guard store({ $0.hasYielded = false }) else { return }
             }
             // Now it is known where the leader is.
@@ -111,7 +112,7 @@ extension SimulatedCluster {
 
     /// The nodes that vote and hold the log, by the newest list there is.
     private var voters: [SimulatedNode] {
-        let newest = nodes.map(\.configuration).max { $0.stamp < $1.stamp } ?? .unknown
+        let newest = nodes.map(\.memberSet).max { $0.stamp < $1.stamp } ?? .unknown
         return newest.dataVoters.compactMap { newest.member($0).flatMap(node) }
     }
 }

@@ -46,12 +46,12 @@ extension SimulatedNode {
     /// Nobody leads, as far as it knows: maybe since the members go by different lists.
     func search() {
         guard isUp, !isPaused, leading == nil, following.leader == nil else { return }
-        for member in configuration.members where member.id != id { send(.members(folder.list), to: member.id) }
+        for member in memberSet.members where member.id != id { send(.members(folder.list), to: member.id) }
     }
 
     /// That one leads.
     func follow(_ leader: NodeID) {
-        guard let place = configuration.member(leader).flatMap(cluster.node)?.place else { return }
+        guard let place = memberSet.member(leader).flatMap(cluster.node)?.place else { return }
         let isAtIt = following.leader.map { $0.id == leader } ?? (following.master == place)
         following.master = place
         if following.link != nil {
@@ -186,7 +186,7 @@ extension SimulatedNode {
     }
 
     private func ack(_ received: Position) -> Ack {
-        Ack(received: received, heartbeat: following.heartbeat?.number ?? 0, members: configuration.stamp)
+        Ack(received: received, heartbeat: following.heartbeat?.number ?? 0, members: memberSet.stamp)
     }
 
     /// An acknowledgement is a promise that survives a crash: what is durable.

@@ -35,7 +35,7 @@ extension SimulatedCluster {
         guard options.scenario == .forced, forced == nil, !isCalm else { return }
         guard let node = isolated, node.mayBeForced else {
             let node: SimulatedNode = nodes[random.number(in: 0..<nodes.count)]
-            guard let kind = node.configuration.member(node.id)?.kind, kind == .voter || kind == .learner && !node.wantsVote else { return }
+            guard let kind = node.memberSet.member(node.id)?.kind, kind == .voter || kind == .learner && !node.wantsVote else { return }
             isolated = node
             return isolate(node)
         }
@@ -45,7 +45,7 @@ extension SimulatedCluster {
         if isPowerCut { for other in others { other.crash() } }
         let master: SimulatedNode? = others.first { other in
             let linked: [NodeID] = other.leading?.peers.values.map(\.member.id).filter { $0 != node.id } ?? []
-            return other.isServing && nowUs - other.servingSinceUs > 200_000 && other.configuration.isMajority(Set(linked + [other.id]))
+            return other.isServing && nowUs - other.servingSinceUs > 200_000 && other.memberSet.isMajority(Set(linked + [other.id]))
         }
         guard let id = WriterID(epoch: node.election.epoch.next, node: node.id) else { return }
         forced = ForcedPromotion(

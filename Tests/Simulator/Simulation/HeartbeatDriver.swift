@@ -10,7 +10,7 @@ extension SimulatedNode {
         continueRelay()
         guard let leading, isUp, !isDying else { return }
         let linked = Set(leading.peers.values.map(\.member.id))
-        for member in configuration.members where member.id != id && !linked.contains(member.id) { send(.leads(leading.epoch), to: member.id) }
+        for member in memberSet.members where member.id != id && !linked.contains(member.id) { send(.leads(leading.epoch), to: member.id) }
         sendHeartbeats()
         ship()
         reviewInSync()

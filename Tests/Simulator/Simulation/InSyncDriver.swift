@@ -18,17 +18,17 @@ extension SimulatedNode {
 
     /// A witness joined a master that serves: what it wrote until here must be on all that count.
     private func beginInSync() {
-        guard let leading, leading.isServing, let witness = configuration.witness, leading.changes?.installedBy.contains(witness) == true else {
+        guard let leading, leading.isServing, let witness = memberSet.witness, leading.changes?.installedBy.contains(witness) == true else {
             return
         }
-        self.leading?.inSync = InSyncSet(own: id, epoch: leading.epoch, begun: log.end, configuration: configuration)
+        self.leading?.inSync = InSyncSet(own: id, epoch: leading.epoch, begun: log.end, memberSet: memberSet)
         configureGate()
         reviewInSync()
     }
 
     /// The list of members is another one, or more nodes have it.
     func witnessChanged() {
-        guard let leading, leading.inSync != nil, configuration.witness == nil else { return }
+        guard let leading, leading.inSync != nil, memberSet.witness == nil else { return }
         self.leading?.inSync?.witnessRemoved()
         guard self.leading?.inSync?.canBeDropped(installedBy: leading.changes?.installedBy ?? []) ?? false else { return }
         self.leading?.inSync = nil
@@ -41,7 +41,7 @@ extension SimulatedNode {
         for action in actions {
             switch action {
             case .storeOnWitness(let record):
-                guard let witness = configuration.witness else { continue }
+                guard let witness = memberSet.witness else { continue }
                 send(.record(record), to: witness)
                 guard cluster.breaks(.shrinkBeforeRecorded) else { continue }
                 let early = leading?.inSync?.recorded(record) ?? []

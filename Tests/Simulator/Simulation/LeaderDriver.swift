@@ -22,8 +22,8 @@ extension SimulatedNode {
                 nowMs: nowMs)
         }
         guard beginMembership(marker: Position(takeover.epochMarker)) else { return }
-        if configuration.witness != nil {
-            leading?.inSync = InSyncSet(own: id, epoch: epoch, begun: Position(takeover.epochMarker), configuration: configuration)
+        if memberSet.witness != nil {
+            leading?.inSync = InSyncSet(own: id, epoch: epoch, begun: Position(takeover.epochMarker), memberSet: memberSet)
         }
         configureGate()
         perform(actions)
@@ -58,6 +58,7 @@ extension SimulatedNode {
     func stopLeading(_ epoch: Epoch, _ why: StepDownReason) {
         tell("leads epoch \(epoch) no more: \(why)")
         guard let leading, leading.epoch == epoch else { return }
+        endConfiguring()
         self.leading = nil
         splitting.lastLeader.atMs = nowMs
         for peer in leading.peers.values.sorted(by: { $0.link < $1.link }) { cluster.breakLink(peer.link, noticeUs: 20_000) }
@@ -175,7 +176,7 @@ extension SimulatedNode {
 
     var commitment: CommitLimit {
         guard let quorum = leading?.quorum else { return .upTo(.start) }
-        let waits = quorum.requiredCopies > 1 || configuration.witness != nil || leading?.inSync != nil
+        let waits = quorum.requiredCopies > 1 || memberSet.witness != nil || leading?.inSync != nil
         // What was sent ahead of this node's disk, when nodes elected, is there first.
         return waits || log.durable < log.count ? .upTo(quorum.watermark) : .all
     }
@@ -190,7 +191,7 @@ extension SimulatedNode {
         guard let before = leading, let count = log.count(upTo: before.quorum.watermark) else { return }
         let (voters, copies) = counted
         // Whose folder is gone had it: only nodes that were taken out begin again.
-        let held = voters.compactMap { configuration.member($0) }.count { cluster.node($0)?.holds(log, to: count) ?? true }
+        let held = voters.compactMap { memberSet.member($0) }.count { cluster.node($0)?.holds(log, to: count) ?? true }
         check { $0.watermarkMoved(name, before.epoch, log, from: before.watermarkCount, to: count, held: held, copies: copies) }
         leading?.watermarkCount = count
         if cluster.chance(50) { tellCommitment() }

@@ -55,6 +55,7 @@ struct Leading {
     var lastClientCommit: Position?
     /// Set if the node was elected only to hand its log over.
     var relay: LogRelay?
+    var configuring: Configuring?
 
     var isServing: Bool { takeover.map { $0.phase == .serving } ?? isOpen }
 }

@@ -11,7 +11,7 @@ extension SimulatedNode {
         isUp = true
         splitting = Splitting(lastLeader: (nil, nowMs))
         guard mayLeadUnelected else { return becomeSlave() }
-        let others = configuration.members.filter { $0.id != id }
+        let others = memberSet.members.filter { $0.id != id }
         guard !others.isEmpty else { return leadUnelected() }
         // Somebody may have been made master meanwhile.
         isAsking = true
@@ -25,7 +25,7 @@ extension SimulatedNode {
         let start = UnelectedLeadership(
             isBootstrapNode: isBootstrapNode, wrote: folder.wrote, hardState: folder.hardState, mayLackWhatItSent: folder.mayLackWhatItSent,
             othersMayElect: folder.othersMayElect, isUnsettled: false)
-        return start.isAllowed(id, configuration, rules)
+        return start.isAllowed(id, memberSet, rules)
     }
 
     func asked() {
@@ -42,7 +42,7 @@ extension SimulatedNode {
             guard store({ ($0.wrote, $0.sentAhead, $0.mayLackWhatItSent) = (false, false, false) }) else { return }
             noteDurable()
         }
-        following = Following(master: election.leader.flatMap(configuration.member).flatMap(cluster.node)?.place ?? master)
+        following = Following(master: election.leader.flatMap(memberSet.member).flatMap(cluster.node)?.place ?? master)
         syncLog()
         dial()
         scheduleDue()

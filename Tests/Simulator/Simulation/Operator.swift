@@ -12,7 +12,7 @@ extension SimulatedCluster {
         // The master answered that it is removed: for good, whoever leads next.
         let isSettled = leader.leading?.changes?.isListCommitted ?? false
         let gone = nodes.filter { node in
-            node.isRemoved && node.isUp && isExpendable(node) && isSettled && !leader.configuration.members.contains { $0.uuid == node.folder.uuid }
+            node.isRemoved && node.isUp && isExpendable(node) && isSettled && !leader.memberSet.members.contains { $0.uuid == node.folder.uuid }
         }
         switch random.number(in: 0..<3) {
         case 0: new.randomElement(using: &random)?.join(at: leader.place)
@@ -22,9 +22,9 @@ extension SimulatedCluster {
     }
 
     private func remove(by leader: SimulatedNode) {
-        let others = leader.configuration.members.filter { $0.id != leader.id }
+        let others = leader.memberSet.members.filter { $0.id != leader.id }
         // Mostly they leave enough that the cluster elects.
-        guard let member = others.randomElement(using: &random), member.kind != .voter || leader.configuration.dataVoters.count > 3 || chance(15)
+        guard let member = others.randomElement(using: &random), member.kind != .voter || leader.memberSet.dataVoters.count > 3 || chance(15)
         else {
             return
         }
@@ -42,21 +42,21 @@ extension SimulatedCluster {
         forcePromotion()
         guard forced == nil else { return promoteOnEachSide() }
         // A master that was removed while it was cut off never learns that, if none of the members that it knows is left.
-        let newest = nodes.map(\.configuration.stamp).max()
-        let onlyVoter = nodes.first { $0.isUp && $0.configuration.stamp == newest && $0.configuration.voters == [$0.id] }
-        if let leader, let onlyVoter, leader.election.epoch < onlyVoter.configuration.stamp.epoch {
+        let newest = nodes.map(\.memberSet.stamp).max()
+        let onlyVoter = nodes.first { $0.isUp && $0.memberSet.stamp == newest && $0.memberSet.voters == [$0.id] }
+        if let leader, let onlyVoter, leader.election.epoch < onlyVoter.memberSet.stamp.epoch {
             return onlyVoter.promote()
         }
         if let leader {
             // Where strangers were told to look nobody may know the cluster any more; one that was let in and has no list yet is none the wiser.
-            let known = Set(leader.configuration.members.map(\.uuid))
-            for node in nodes where isCalm && node.isUp && (!node.configuration.isKnown || !known.contains(node.folder.uuid)) {
+            let known = Set(leader.memberSet.members.map(\.uuid))
+            for node in nodes where isCalm && node.isUp && (!node.memberSet.isKnown || !known.contains(node.folder.uuid)) {
                 node.look(at: leader.place)
             }
             return
         }
-        let able = nodes.filter { $0.isUp && !$0.isRemoved && !$0.folder.isWitness && $0.configuration.member($0.id)?.kind == .voter }
-        let best = able.max { ($0.standingEnd, $0.configuration.stamp) < ($1.standingEnd, $1.configuration.stamp) }
+        let able = nodes.filter { $0.isUp && !$0.isRemoved && !$0.folder.isWitness && $0.memberSet.member($0.id)?.kind == .voter }
+        let best = able.max { ($0.standingEnd, $0.memberSet.stamp) < ($1.standingEnd, $1.memberSet.stamp) }
         guard let best, !best.elects else { return }
         // With too few copies, the operator waits until all nodes are back, and no former master can go on.
         if sites?.changesAcks == true, !isCalm || nodes.contains(where: { $0.isWanted && (!$0.isUp || $0.folder.wrote) }) { return }
@@ -66,8 +66,8 @@ extension SimulatedCluster {
     private func promoteOnEachSide() {
         for isForced in [false, true] {
             let side: [SimulatedNode] = nodes.filter { $0.isUp && $0.isOnForcedSide == isForced && !$0.folder.hasYielded }
-            let able: [SimulatedNode] = side.filter { $0.configuration.member($0.id)?.kind == .voter }
-            let best: SimulatedNode? = able.max { ($0.standingEnd, $0.configuration.stamp) < ($1.standingEnd, $1.configuration.stamp) }
+            let able: [SimulatedNode] = side.filter { $0.memberSet.member($0.id)?.kind == .voter }
+            let best: SimulatedNode? = able.max { ($0.standingEnd, $0.memberSet.stamp) < ($1.standingEnd, $1.memberSet.stamp) }
             if let best, !best.elects, !side.contains(where: \.election.isLeader) { best.promote() }
         }
     }

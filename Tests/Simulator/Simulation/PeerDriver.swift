@@ -4,11 +4,11 @@ import Consensus
 /// What any two nodes say to each other.
 extension SimulatedNode {
     func send(_ message: ElectionMessage, to id: NodeID) {
-        if case .configuration = message { send(.members(folder.list), to: id) } else { send(.election(message), to: id) }
+        if case .memberSet = message { send(.members(folder.list), to: id) } else { send(.election(message), to: id) }
     }
 
     func send(_ message: Datagram, to id: NodeID) {
-        guard id != self.id, !side.excludes(id), let place = configuration.member(id).flatMap(cluster.node)?.place ?? askers[id] else { return }
+        guard id != self.id, !side.excludes(id), let place = memberSet.member(id).flatMap(cluster.node)?.place ?? askers[id] else { return }
         send(message, at: place)
     }
 
@@ -20,7 +20,7 @@ extension SimulatedNode {
         // The newer list counts, whoever has it.
         if case .members(let list) = message {
             if let undone = folder.undone, list.split?.id == undone { return send(.undone(undone, folder.list), at: sender.place) }
-            return list.configuration.stamp < configuration.stamp ? send(.members(folder.list), at: sender.place) : offered(list)
+            return list.memberSet.stamp < memberSet.stamp ? send(.members(folder.list), at: sender.place) : offered(list)
         }
         if case .claim(let claim, let list, let number) = message { return answer(claim, list, number: number, from: sender) }
         if case .verdict(let verdict, let epoch, let list, let number) = message { return carryOut(verdict, epoch, list, number: number, of: sender) }
@@ -45,6 +45,7 @@ extension SimulatedNode {
             // Of a leader of this epoch, or a later one that has not been heard of yet.
             perform(election.recordLeaderContact(sender.id, epoch: record.epoch, nowMs: nowMs), then: .keep(record, sender))
         case .recorded(let record): recorded(record)
+        case .configuration(let message, let number): received(message, number: number, from: sender)
         }
     }
 
@@ -53,14 +54,14 @@ extension SimulatedNode {
         switch message {
         case .voteRequest(let request):
             let believed = VoterState(
-                logEnd: .start, configuration: configuration, isElectable: standing.isElectable, trusted: standing.inSyncCandidates)
+                logEnd: .start, memberSet: memberSet, isElectable: standing.isElectable, trusted: standing.inSyncCandidates)
             let votes = cluster.breaks(.voteWithoutLogCheck) ? believed : standing
             perform(election.received(request, from: sender, nowMs: nowMs, standing: votes))
         case .voteReply(let reply): perform(election.received(reply, from: sender, nowMs: nowMs, standing: standing))
         case .timeoutNow where isAsynchronous: break
         case .timeoutNow(let epoch):
             perform(election.receiveTimeoutNow(epoch, from: sender, nowMs: nowMs, standing: self.standing(isAsked: true) ?? standing))
-        case .configuration: break
+        case .memberSet: break
         }
     }
 

@@ -10,7 +10,7 @@ extension SimulatedNode {
         guard let leading else { return false }
         var own = ownMember
         // Who stands there under this node's id it takes for itself.
-        if cluster.breaks(.linksBeforeFounding) { own = configuration.member(id) ?? own }
+        if cluster.breaks(.linksBeforeFounding) { own = memberSet.member(id) ?? own }
         let (begun, actions) = MemberChanges.start(
             own: own, epoch: leading.epoch, list: folder.list, rules: rules, marker: marker, othersMayElect: folder.othersMayElect)
         return perform(actions, begun)
@@ -27,9 +27,11 @@ extension SimulatedNode {
 
     private var facts: MemberChanges.ClusterView? {
         leading.map {
-            MemberChanges.ClusterView(
+            var facts: MemberChanges.ClusterView = MemberChanges.ClusterView(
                 rules: rules, quorum: $0.quorum, logEnd: log.position(log.durable), present: Set($0.peers.values.map(\.member.id)),
                 isServing: $0.isServing)
+            facts.isConfigurationOnQuorum = isConfigurationOnQuorum
+            return facts
         }
     }
 
@@ -38,7 +40,7 @@ extension SimulatedNode {
         for case .install(let list) in actions {
             guard store(list) else { return false }
             cluster.outcome.configurations += 1
-            tell("has the list \(list.configuration.explanation)")
+            tell("has the list \(list.memberSet.explanation)")
         }
         if !next.othersMayElect, folder.othersMayElect { guard store({ $0.othersMayElect = false }) else { return false } }
         leading?.changes = next
@@ -62,7 +64,7 @@ extension SimulatedNode {
     }
 
     /// A follower has the list with this stamp on disk.
-    func installed(by id: NodeID, _ stamp: ConfigurationStamp) {
+    func installed(by id: NodeID, _ stamp: MemberSetStamp) {
         let before = leading?.changes?.othersMayElect
         leading?.changes?.recordInstallation(by: id, stamp)
         witnessChanged()
@@ -94,7 +96,7 @@ extension SimulatedNode {
     }
 
     private func refuse(_ link: Int) {
-        let master = election.leader.flatMap { $0 == id ? nil : configuration.member($0) }.flatMap(cluster.node)?.place
+        let master = election.leader.flatMap { $0 == id ? nil : memberSet.member($0) }.flatMap(cluster.node)?.place
         cluster.send(.refused(master: master), on: link, toLeader: false)
     }
 
@@ -109,12 +111,12 @@ extension SimulatedNode {
 
     /// The fault that `MemberChanges` can't have: the next id after the highest of an empty list.
     private func letInUnfounded(_ applicant: JoinRequest, on link: Int) {
-        let members = configuration.members
+        let members = memberSet.members
         let id = members.first { $0.uuid == applicant.uuid }?.id ?? NodeID(rawValue: (members.map(\.id.rawValue).max() ?? 0) + 1)
         guard let id, let address = NodeAddress(applicant.address) else { return }
         let member = Member(id: id, uuid: applicant.uuid, address: address, kind: .voter)
-        let stamp = ConfigurationStamp(epoch: election.epoch, version: configuration.stamp.version + 1)
-        guard store(MemberList(Configuration(stamp: stamp, members: members.filter { $0.id != id } + [member]))) else { return }
+        let stamp = MemberSetStamp(epoch: election.epoch, version: memberSet.stamp.version + 1)
+        guard store(MemberList(MemberSet(stamp: stamp, members: members.filter { $0.id != id } + [member]))) else { return }
         welcome(member, on: link)
     }
 
@@ -122,9 +124,9 @@ extension SimulatedNode {
 
     /// Has a node vote that holds the log by now, if it does not yet.
     func promote(_ id: NodeID, keepsUp: Bool) {
-        guard keepsUp, configuration.member(id).flatMap(cluster.node)?.wantsVote != false || cluster.breaks(.nonVoterPromoted) else { return }
+        guard keepsUp, memberSet.member(id).flatMap(cluster.node)?.wantsVote != false || cluster.breaks(.nonVoterPromoted) else { return }
         // Once more where the first answer was to count otherwise.
-        for _ in 0..<2 where configuration.member(id)?.kind == .learner {
+        for _ in 0..<2 where memberSet.member(id)?.kind == .learner {
             _ = try? change { changes, facts throws(MembershipRefusal) in ((), try changes.promote(id, facts)) }
         }
     }
@@ -138,14 +140,14 @@ extension SimulatedNode {
     }
 
     func demote(_ id: NodeID) {
-        guard configuration.member(id)?.kind == .voter else { return }
+        guard memberSet.member(id)?.kind == .voter else { return }
         _ = try? change { changes, facts throws(MembershipRefusal) in ((), try changes.demote(id, facts)) }
-        if configuration.member(id)?.kind == .learner { cluster.outcome.demotions += 1 }
+        if memberSet.member(id)?.kind == .learner { cluster.outcome.demotions += 1 }
     }
 
     /// Returns whether the master has made the change.
     func setVote(of id: NodeID, to votes: Bool) -> Bool {
-        let hadVote: Bool = configuration.dataVoters.contains(id)
+        let hadVote: Bool = memberSet.dataVoters.contains(id)
         guard (try? change { changes, facts throws(MembershipRefusal) in ((), try changes.setVote(of: id, to: votes, facts)) }) != nil else {
             return false
         }
@@ -155,10 +157,10 @@ extension SimulatedNode {
 
     func reviewAcks() {
         guard !cluster.breaks(.acksJudgedAlone) else { return configureGate() }
-        let before: [CommitAcks] = configuration.policy.acks
+        let before: [CommitAcks] = memberSet.policy.acks
         guard before != [acks] else { return }
         _ = try? change { changes, facts throws(MembershipRefusal) in ((), try changes.reviewAcks(facts)) }
-        if before.count > 1, configuration.policy.acks.count == 1 { cluster.outcome.acksChanges += 1 }
+        if before.count > 1, memberSet.policy.acks.count == 1 { cluster.outcome.acksChanges += 1 }
     }
 
     func endExclusion(of id: NodeID) {
@@ -175,10 +177,10 @@ extension SimulatedNode {
 
     /// The list becomes any other at once, without regard to who knows of it.
     func replaceMembersAtOnce() {
-        let others = configuration.members.filter { $0.id != id }.shuffled(using: &cluster.random)
-        let stamp = ConfigurationStamp(epoch: election.epoch, version: configuration.stamp.version + 1)
+        let others = memberSet.members.filter { $0.id != id }.shuffled(using: &cluster.random)
+        let stamp = MemberSetStamp(epoch: election.epoch, version: memberSet.stamp.version + 1)
         guard leading != nil,
-            store(folder.list.with(Configuration(stamp: stamp, members: [ownMember] + others.prefix(cluster.random.number(in: 1..<3)))))
+            store(folder.list.with(MemberSet(stamp: stamp, members: [ownMember] + others.prefix(cluster.random.number(in: 1..<3)))))
         else { return }
         _ = beginMembership(marker: .start)
         membersChanged()
@@ -188,11 +190,11 @@ extension SimulatedNode {
 
     /// Whose copies count, and how many of them it takes.
     var counted: (voters: [NodeID], copies: Int) {
-        if let counted = leading?.inSync?.requiredNodes ?? (configuration.witness == nil ? nil : configuration.dataVoters) {
+        if let counted = leading?.inSync?.requiredNodes ?? (memberSet.witness == nil ? nil : memberSet.dataVoters) {
             return (counted, counted.count)
         }
-        let holders = Set(configuration.dataVoters).union([id]).sorted()
-        return (holders, leading?.changes?.requiredCopies(rules) ?? rules.requiredCopies(configuration, voters: holders.count))
+        let holders = Set(memberSet.dataVoters).union([id]).sorted()
+        return (holders, leading?.changes?.requiredCopies(rules) ?? rules.requiredCopies(memberSet, voters: holders.count))
     }
 
     func configureGate() {
@@ -206,6 +208,6 @@ extension SimulatedNode {
     }
 }
 
-extension Configuration {
+extension MemberSet {
     var explanation: String { "\(stamp) " + members.map { "\($0.id)=\($0.uuid)\($0.kind == .voter ? "" : " \($0.kind)")" }.joined(separator: ", ") }
 }

@@ -85,9 +85,9 @@ package final class SimulatedCluster {
         }
         // In the other scenarios, the nodes have just been upgraded from a release whose lists have no policy.
         let policy: QuorumPolicy = QuorumPolicy(acks: options.scenario == .sites && !breaks(.acksJudgedAlone) ? [usualAcks] : [])
-        let configuration = Configuration(stamp: ConfigurationStamp(epoch: .first, version: 1), members: members, policy: policy)
+        let memberSet = MemberSet(stamp: MemberSetStamp(epoch: .first, version: 1), members: members, policy: policy)
         for (place, member) in members.enumerated() {
-            add(Folder(uuid: member.uuid, isWitness: place == witness, id: member.id, list: MemberList(configuration)))
+            add(Folder(uuid: member.uuid, isWitness: place == witness, id: member.id, list: MemberList(memberSet)))
         }
         for place in members.count..<voters + 2 { add(Folder(uuid: "u\(place)", isWitness: chance(30))) }
         for node in nodes[..<voters] {
@@ -142,6 +142,8 @@ package final class SimulatedCluster {
     }
 
     /// Faults for as long as the options say, then calm, until the cluster is at rest or its time is up.
+    var ledger: ConfigurationLedger = ConfigurationLedger()
+
     package func run() -> SimulationOutcome {
         while outcome.events < options.steps, checker.violation == nil, step() {}
         if checker.violation == nil { settle() }
@@ -186,7 +188,8 @@ package final class SimulatedCluster {
             guard node.isWanted, !node.isRemoved, !node.folder.isWitness else { return true }
             // Taken out while it was away, with all that it knows: nobody is left to tell it.
             if leader.folder.list.removedMembers.contains(where: { $0.uuid == node.folder.uuid }) { return true }
-            return leader.configuration.members.contains { $0.uuid == node.folder.uuid } && node.applied >= calmAcknowledged
+            return leader.memberSet.members.contains { $0.uuid == node.folder.uuid } && node.applied >= calmAcknowledged
+                && node.hasConfiguration(of: leader)
         }
     }
 

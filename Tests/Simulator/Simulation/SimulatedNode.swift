@@ -86,13 +86,13 @@ final class SimulatedNode {
 
     /// The number it has, or the one it answers with until its master gives it one.
     var id: NodeID { folder.id ?? .unassigned }
-    var configuration: Configuration { folder.list.configuration }
+    var memberSet: MemberSet { folder.list.memberSet }
     var nowMs: Int { clock.nowMs(cluster.nowUs) }
 
     var name: String { "\(id)/\(folder.uuid)" }
     var explanation: String {
         "\(isUp ? "up" : "down") \(election.isLeader ? "leads" : "follows \(election.leader?.description ?? "nobody")") in \(election.epoch),"
-            + " log \(log.end) durable \(log.durable) applied \(applied)\(isShort ? " short of \(folder.acknowledged)" : ""), \(configuration.explanation)"
+            + " log \(log.end) durable \(log.durable) applied \(applied)\(isShort ? " short of \(folder.acknowledged)" : ""), \(memberSet.explanation)"
     }
 
     func tell(_ explanation: @autoclosure () -> String) { cluster.tell("node \(name): \(explanation())") }
@@ -102,34 +102,34 @@ final class SimulatedNode {
 
     var rules: ElectionRules { ElectionRules(isAutomatic: true, mayLoseWrites: false, acks: acks) }
     /// Whether `replication.acks` is so low that a change of master may lose acknowledged writes, which the checker does not allow.
-    var isAsynchronous: Bool { configuration.voters.count >= 3 && !rules.isElectionSafe(configuration) }
-    var elects: Bool { rules.allowsElections(configuration) }
+    var isAsynchronous: Bool { memberSet.voters.count >= 3 && !rules.isElectionSafe(memberSet) }
+    var elects: Bool { rules.allowsElections(memberSet) }
 
     /// Nil while its part is not known.
     var standing: VoterState? {
-        let mustLeadAgain: Bool = election.isOutbidding(nowMs: nowMs) || folder.list.split != nil && configuration.voters == [id]
+        let mustLeadAgain: Bool = election.isOutbidding(nowMs: nowMs) || folder.list.split != nil && memberSet.voters == [id]
         return standing(
             isAsked: nowMs < promotedUntilMs || mustLeadAgain
-                || election.isTransferUnfinished(nowMs: nowMs) && rules.isElectionSafe(configuration))
+                || election.isTransferUnfinished(nowMs: nowMs) && rules.isElectionSafe(memberSet))
     }
 
     /// - Parameter isAsked: an operator, or the master for one, wants this node to stand, also where none does by itself.
     func standing(isAsked: Bool) -> VoterState? {
         if isAsking { return nil }
-        if folder.hasYielded { return .yielded(configuration) }
+        if folder.hasYielded { return .yielded(memberSet) }
         if let leading {
             let position = leading.takeover.map { Position($0.epochMarker) } ?? log.position(applied)
             let end = max(log.position(log.durable), position)
-            return VoterState(logEnd: LogEnd(end), configuration: configuration, isElectable: false)
+            return VoterState(logEnd: LogEnd(end), memberSet: memberSet, isElectable: false)
         }
-        if folder.isWitness { return VoterState(logEnd: .start, configuration: configuration, isElectable: false, trusted: trusted) }
+        if folder.isWitness { return VoterState(logEnd: .start, memberSet: memberSet, isElectable: false, trusted: trusted) }
         return VoterState(
-            logEnd: standingEnd, acknowledged: cluster.breaks(.lossForgotten) ? .start : LogEnd(folder.acknowledged), configuration: configuration,
+            logEnd: standingEnd, acknowledged: cluster.breaks(.lossForgotten) ? .start : LogEnd(folder.acknowledged), memberSet: memberSet,
             isElectable: Candidacy(isWanted: elects && !(isManual && cluster.breaks(.logNotRelayed)) || isAsked).isElectable,
             campaignsLast: !isAsked && defersCampaign, onlyRelaysLog: isManual && !isAsked)
     }
 
-    private var trusted: [NodeID] { cluster.breaks(.witnessTrustsAll) ? configuration.dataVoters : folder.inSync?.members ?? [] }
+    private var trusted: [NodeID] { cluster.breaks(.witnessTrustsAll) ? memberSet.dataVoters : folder.inSync?.members ?? [] }
 
     // MARK: Events
 
@@ -175,7 +175,10 @@ final class SimulatedNode {
         switch event {
         case .due: if let standing { perform(election.checkTimeouts(nowMs: nowMs, standing: standing)) }
         case .voteOverdue(let request, let voter): perform(election.receivedNoReply(to: request, from: voter, nowMs: nowMs))
-        case .heartbeat: heartbeat()
+        case .heartbeat:
+            configure()
+            heartbeat()
+        case .configurationOverdue(let number): requestEnded(number)
         case .dial(let number): if number == following.dials { dial() }
         case .persisted: persisted()
         case .synced(let count, let cuts): synced(count, cuts: cuts)

@@ -30,6 +30,7 @@ package struct SimulationOutcome: Sendable {
     package var forcedSideLosses: Int = 0, forcedSideWins: Int = 0, relays: Int = 0
 
     package var siteHandovers: Int = 0, demotions: Int = 0, acksChanges: Int = 0
+    package var configurationChanges: Int = 0
 
     package init() {}
 }
@@ -47,7 +48,13 @@ extension SimulationOutcome {
         forcedSideWins += other.forcedSideWins
         relays += other.relays
         siteHandovers += other.siteHandovers
+        configurationChanges += other.configurationChanges
         demotions += other.demotions
         acksChanges += other.acksChanges
     }
+}
+
+extension SimulationOptions {
+    /// In two seeds of seven, an operator keeps changing the cluster's configuration.
+    var changesConfiguration: Bool { broken?.concernsConfiguration ?? (seed % 7 < 2) }
 }

@@ -65,7 +65,7 @@ extension SimulatedCluster {
     }
 
     func checkVotes(in list: MemberList) {
-        for member in list.configuration.members where member.kind == .voter && forced?.id.node != member.id {
+        for member in list.memberSet.members where member.kind == .voter && forced?.id.node != member.id {
             guard let other = node(member), sites?.neverVoters.contains(other.place) == true else { continue }
             checker.report("\(other.name) votes, although it has joined without a vote")
         }
@@ -75,8 +75,8 @@ extension SimulatedCluster {
     func followsWishes(_ leader: SimulatedNode) -> Bool {
         guard options.scenario == .sites, let sites else { return true }
         let slaves: [SimulatedNode] = nodes.filter { $0.isWanted && $0 !== leader }
-        let voters: [SimulatedNode] = slaves.filter { leader.configuration.dataVoters.contains($0.id) }
-        let policy: QuorumPolicy = leader.configuration.policy
+        let voters: [SimulatedNode] = slaves.filter { leader.memberSet.dataVoters.contains($0.id) }
+        let policy: QuorumPolicy = leader.memberSet.policy
         guard policy.acks == [usualAcks] || breaks(.acksJudgedAlone) else { return false }
         return voters.map(\.place) == slaves.filter { $0.wantsVote && !policy.nonVoters.contains($0.id) }.map(\.place)
             && (sites.site(of: leader.place) == sites.preferredSite || !voters.contains { sites.site(of: $0.place) == sites.preferredSite })
@@ -88,14 +88,14 @@ extension SimulatedNode {
 
     private var siteMap: SiteMap {
         guard cluster.options.scenario == .sites, let layout = cluster.sites else { return SiteMap() }
-        let sites: [(NodeID, String)] = configuration.members.compactMap { member in
+        let sites: [(NodeID, String)] = memberSet.members.compactMap { member in
             cluster.node(member).map { (member.id, layout.site(of: $0.place)) }
         }
         return SiteMap(Dictionary(uniqueKeysWithValues: sites), preferredSite: layout.preferredSite)
     }
 
     var defersCampaign: Bool {
-        cluster.options.scenario == .sites && siteMap.defersCampaign(of: id, in: configuration, lastLeader: splitting.lastLeader.id)
+        cluster.options.scenario == .sites && siteMap.defersCampaign(of: id, in: memberSet, lastLeader: splitting.lastLeader.id)
     }
 
     /// With each heartbeat.
@@ -104,7 +104,7 @@ extension SimulatedNode {
         let peers: [(key: Int, value: Leading.Peer)] = leading.peers.sorted { $0.key < $1.key }
         for (place, peer) in peers where !cluster.nodes[place].wantsVote { demote(peer.member.id) }
         let current: [NodeID] = peers.filter { $0.value.isMatched && nowMs - $0.value.heardMs < SimulatedCluster.electionTimeoutMs }
-            .map(\.value.member.id).filter(configuration.dataVoters.contains)
+            .map(\.value.member.id).filter(memberSet.dataVoters.contains)
         let sites: SiteMap = siteMap
         let isAway: Bool = !sites.isPreferred(id) && !cluster.breaks(.preferenceIgnored)
         let isReady: Bool = leading.isServing && leading.successor == nil && !isAsynchronous

@@ -51,7 +51,7 @@ extension SimulatedNode {
     /// With each heartbeat.
     func reviewSplit() {
         guard cluster.options.scenario == .forced, let leading else { return }
-        if leading.isServing, election.hasMajorityContact(configuration, nowMs: nowMs) { splitting.tenure.served(in: leading.epoch, nowMs: trueMs) }
+        if leading.isServing, election.hasMajorityContact(memberSet, nowMs: nowMs) { splitting.tenure.served(in: leading.epoch, nowMs: trueMs) }
         // The node's own writes, such as the expiry of transaction IDs.
         if cluster.chance(5) { write(-1) }
         guard let claim else { return }
@@ -101,7 +101,7 @@ extension SimulatedNode {
         let servedMs: Int? = leading.isServing && !cluster.breaks(.tenureForgotten) ? splitting.tenure.servedMs(nowMs: trueMs) : nil
         return .leader(
             ExcludedNode.Leader(
-                isWorking: leading.isServing && election.hasMajorityContact(configuration, nowMs: nowMs), servedMs: servedMs,
+                isWorking: leading.isServing && election.hasMajorityContact(memberSet, nowMs: nowMs), servedMs: servedMs,
                 lastClientCommit: leading.lastClientCommit))
     }
 

@@ -45,7 +45,7 @@ import NodeLogging
                 // Nobody listens there.
                 return Member(id: id, uuid: uuid, address: NodeAddress(host: "127.0.0.1", port: 1), kind: .voter)
             }
-            try context.membership.install(MemberList(Configuration(stamp: ConfigurationStamp(epoch: .first, version: 1), members: list)))
+            try context.membership.install(MemberList(MemberSet(stamp: MemberSetStamp(epoch: .first, version: 1), members: list)))
             return TestContext(context, folder)
         }
         guard server != nil else { return made }

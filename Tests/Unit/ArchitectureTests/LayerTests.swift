@@ -16,7 +16,7 @@ import Testing
     @Test func `a module imports exactly its declared dependencies`() {
         for module in Module.all where module.kind != "tests" {
             let imports = Set(module.files.flatMap(\.imports)).subtracting(module.kind == "pure" ? [] : Self.system)
-            let frameworks: Set<String> = module.isShipped ? [] : ["Foundation", "Testing"]
+            let frameworks: Set<String> = module.name == "JSONCoding" ? ["FoundationEssentials"] : module.isShipped ? [] : ["Foundation", "Testing"]
             #expect(imports.subtracting(frameworks) == module.dependencies, "\(module.name)")
         }
     }
@@ -27,7 +27,7 @@ import Testing
     }
 
     @Test func `administration SQL stays in LocalDatabase`() {
-        let statement = /"(SET (GLOBAL|SESSION)|SELECT @@|SHOW [A-Z]{3}|(START|STOP|RESET) (SLAVE|MASTER)|CHANGE MASTER|FLUSH |PURGE |KILL )/
+        let statement = /"(SET (GLOBAL|SESSION)(?!")|SELECT @@|SHOW [A-Z]{3}|(START|STOP|RESET) (SLAVE|MASTER)|CHANGE MASTER|FLUSH |PURGE |KILL )/
         // Sessions run their clients' SQL, the console is a client, and a consistency check reads tables over a connection of its own.
         let exempt = [
             "Sources/MariaDB/", "Sources/Sessions/", "Sources/Protocols/", "Sources/Control/ConsistencyCheck", "Sources/Control/TableChecksums",

@@ -10,9 +10,13 @@ import PeerProtocol
 import PeerTransport
 import Replication
 import ReplicationLog
+import SystemIO
 import TableChecksums
 import Telemetry
 import Testing
+
+@testable import Release030Commands
+@testable import Release030Peers
 
 /// The wire and disk formats of each release. `ReleasedInterfaces` in the cluster tier checks what needs a running node.
 @Suite struct ReleasedFormatTests {
@@ -74,62 +78,40 @@ import Testing
         }
     }
 
-    @Test func `an ack of 92cd3bd is refused by naming the release`() throws {
-        var ack = Array(try #require(try bytes("frames.txt")["ack"]).dropLast(8))
-        ack[0] -= 8
-        let refusal = #expect(throws: LinkRefusal.self) { try decode(ack) }
-        #expect(refusal?.explanation.contains("older than 0543cd3") == true)
-    }
-
-    @Test(arguments: [false, true]) func `a master sends profiles only to a slave that states version 2`(isNew: Bool) throws {
+    @Test(arguments: [[], [2, 1], [3, 1]] as [[UInt8]]) func `a node before 0_3_0 is refused with advice`(versions: [UInt8]) throws {
         let identity = LinkIdentity(cluster: "ddb", uuid: "a", prove: nil, equal: ==)
         let (random, one) = ([UInt8](repeating: 7, count: 32), try #require(NodeID(rawValue: 1)))
+        let hello = Frame.Hello(cluster: "ddb", uuid: "b", id: 2, address: "h:1", nonce: random + versions, proof: [])
         var link = SenderMachine(identity, master: one, epoch: .first, nonce: random, timeoutMs: 1000, nowMs: 0)
-        let hello = Frame.Hello(cluster: "ddb", uuid: "b", id: 0, address: "h:1", nonce: isNew ? Frame.Hello.nonce(random) : random, proof: [])
-        #expect(link.received(.hello(hello), nowMs: 0) == (isNew ? [.send(.profile(NodeProfile()))] : [.admit(hello)]))
-        if isNew { #expect(link.received(.profile(NodeProfile()), nowMs: 0) == [.admit(hello)]) }
-        _ = link.admitted(try #require(NodeID(rawValue: 2)))
-        let changed = NodeProfile(problem: "A disk is low.")
-        #expect(link.profileChanged(to: changed) == (isNew ? [.send(.profile(changed))] : []))
-        #expect(link.profileChanged(to: changed) == [])
+        var server = RPCServerMachine(identity, own: one, epoch: .first, nonce: random, idleMsMax: 1000, nowMs: 0)
+        let answers = ["\(link.received(.hello(hello), nowMs: 0))", "\(server.received(.hello(hello), nowMs: 0))"]
+        #expect(answers.allSatisfy { $0.contains("through 0.3.0") == (versions.first != 3) })
+        #expect(!answers[1].contains("features"), "release 0.3.0 does not know that frame")
     }
 
     @Test func `every peer request is understood and written the same way`() throws {
-        for line in try lines("requests.txt", of: Self.releases) {
-            let fields: [String?] = line.dropFirst().map { $0 == "NULL" ? nil : $0 == "EMPTY" ? "" : $0 }
-            let written: [String?]? = line[0].hasSuffix("-reply") ? ElectionReply(fields)?.fields : PeerRequest(fields)?.fields
+        for line in try lines("requests.txt", of: Self.releases) where line.last != "force" {
+            var fields: [String?] = line.dropFirst().map { $0 == "NULL" ? nil : $0 == "EMPTY" ? "" : $0 }
+            if fields == ["configuration", "text"] { fields[1] = "limits.statementMs 1 d899ca84 30000\n" }
+            let written: [String?]? =
+                line[0].hasSuffix("-reply") ? ElectionReply(fields)?.fields : PeerRequest(releasedFields: fields)?.releasedFields
             #expect(written == fields, "\(line)")
         }
-    }
-
-    @Test func `every forwarded request is understood and written the same way`() throws {
-        #expect(ForwardingVersion.text.rawValue == 5)
-        for (name, packed) in try bytes("forwarded-requests.txt") {
-            #expect(ForwardedRequest(releasedBody: packed)?.releasedBody == packed, "\(name)")
-        }
-    }
-
-    @Test func `the session report of a461fd2 is read and written as it was released`() throws {
-        let part = try #require(try bytes("forwarded-replies.txt", of: ["a461fd2"])["sessionState"])
-        guard case .sessionState(let report)? = part.withUnsafeBytes({ ForwardedReply($0, .text) }) else { throw CancellationError() }
-        var (written, sequence) = ([UInt8](), UInt8(0))
-        ForwardedReply.sessionState(report).encode(.text, sequence: &sequence, into: &written)
-        #expect(Array(written.dropFirst(4)) == part)
     }
 
     @Test func `the forwarded frames of e8fe27b are read and written as they were released`() throws {
         for (name, frame) in try bytes("forwarded-frames.txt", of: ["e8fe27b"]) {
             var written = [UInt8]()
             let request = try #require(frame.withUnsafeBytes { ForwardedRequest($0) }, "\(name)")
-            request.encode(.frames, into: &written)
+            request.encode(into: &written)
             #expect(Array(written.dropFirst(4)) == frame, "\(name)")
             #expect(name == "query" || "\(request)".hasPrefix(name), "\(name)")
         }
         for (name, frame) in try bytes("forwarded-replies.txt", of: ["e8fe27b"]) {
             var (written, sequence) = ([UInt8](), UInt8(0))
             frame.withUnsafeBytes {
-                let reply = ForwardedReply($0, .frames)
-                reply?.encode(.frames, sequence: &sequence, into: &written)
+                let reply = ForwardedReply($0)
+                reply?.encode(sequence: &sequence, into: &written)
                 #expect(reply.map { "\($0)" }?.hasPrefix(name) == true, "\(name)")
             }
             #expect(Array(written.dropFirst(4)) == frame, "\(name)")
@@ -139,9 +121,7 @@ import Testing
     @Test func `every message of a gateway's link is understood and written the same way`() throws {
         for line in try lines("gateway-messages.txt", of: ["e8fe27b"]) {
             let payload = line.map { $0 == "EMPTY" ? [] : Array($0.utf8) }.flatMap { [UInt8($0.count)] + $0 }
-            var written = [UInt8]()
-            payload.withUnsafeBytes { GatewayMessage($0) }?.encode(into: &written)
-            #expect(Array(written.dropFirst(4)) == payload, "\(line)")
+            #expect(payload.withUnsafeBytes { GatewayMessage(releasedPayload: $0) }?.sanitized.releasedPayload == payload, "\(line)")
         }
     }
 
@@ -150,7 +130,13 @@ import Testing
         let configuration = try ConfigurationFile(in: data.path).read()
         #expect(configuration["limits.statementMs"] == "30000" && configuration["database.options.innodb_log_buffer_size"] == "32M")
         let stored = try String(contentsOf: data.appending(path: "cluster.config"), encoding: .utf8)
-        #expect(configuration.text == String(stored.drop { $0 != "\n" }.dropFirst()))
+        #expect(configuration.releasedText == String(stored.drop { $0 != "\n" }.dropFirst()))
+
+        let directory = try FileTree.createTemporary(prefix: "ddbnode-config")
+        defer { try? FileTree.remove(directory) }
+        try ConfigurationFile(in: directory).store(configuration)
+        #expect(try ConfigurationFile(in: directory).read() == configuration)
+        #expect(try String(contentsOfFile: directory + "/cluster.config", encoding: .utf8).contains(#""entries":"#))
     }
 
     @Test func `every configuration key exists`() throws {
@@ -171,7 +157,7 @@ import Testing
         #expect(state.hardState == HardState(epoch: Epoch(rawValue: 2), votedFor: NodeID(rawValue: 2)))
         let members = try Membership(path: copy.path + "/members", own: NodeIdentity(id: state.id, uuid: state.uuid, isWitness: false))
         #expect(members.text == (try stored("members")))
-        #expect(members.configuration.voters.count == 3)
+        #expect(members.memberSet.voters.count == 3)
         let (_, index) = try JournalFiles.open(directory: copy.path + "/journal", segmentBytes: 1 << 20, isMarked: true)
         #expect(index.startsAfter == Position(GTID(start)))
         #expect(index.lastPosition == Position(GTID(end)))

@@ -5,8 +5,8 @@ extension Election {
     package mutating func received(_ request: VoteRequest, from candidate: NodeID, nowMs: Int, standing: VoterState) -> [Action] {
         var actions: [Action] = []
         let isHeard = request.kind == .handOver || !hasActiveLeader(nowMs)
-        // Ignore the epoch of a candidate with an older configuration, so that a removed node cannot disrupt the cluster.
-        let isKnown = standing.configuration.isKnown && request.configurationStamp >= standing.configuration.stamp
+        // Ignore the epoch of a candidate with an older member set, so that a removed node cannot disrupt the cluster.
+        let isKnown = standing.memberSet.isKnown && request.memberSetStamp >= standing.memberSet.stamp
         if request.kind != .preVote, isHeard, isKnown, request.epoch > epoch { actions = adoptEpoch(request.epoch, nowMs: nowMs) }
         // Failover Rule 1: the candidate's log must be at least as up to date. Rule 7: a witness has no log and uses its in-sync set.
         let isUpToDate = standing.inSyncCandidates?.contains(candidate) ?? (request.logEnd >= standing.logEndMinForVote)
@@ -17,14 +17,14 @@ extension Election {
         if isGranted, request.kind != .preVote { actions += grantVote(candidate, nowMs: nowMs) }
         let reply = VoteReply(isPreVote: request.kind == .preVote, asked: request.epoch, epoch: epoch, isGranted: isGranted)
         actions.append(.send(.voteReply(reply), to: candidate))
-        if request.configurationStamp < standing.configuration.stamp { actions.append(.send(.configuration(standing.configuration), to: candidate)) }
+        if request.memberSetStamp < standing.memberSet.stamp { actions.append(.send(.memberSet(standing.memberSet), to: candidate)) }
         return actions
     }
 
     /// Handles a voter's response.
     package mutating func received(_ reply: VoteReply, from voter: NodeID, nowMs: Int, standing: VoterState) -> [Action] {
-        // Send the configuration after a refusal: the refusing node may have the newer log, but not know that it is a voter and may campaign.
-        let configurationUpdate = reply.isGranted ? [] : [Action.send(.configuration(standing.configuration), to: voter)]
+        // Send the member set after a refusal: the refusing node may have the newer log, but not know that it is a voter and may campaign.
+        let configurationUpdate = reply.isGranted ? [] : [Action.send(.memberSet(standing.memberSet), to: voter)]
         guard reply.epoch <= epoch else { return adoptEpoch(reply.epoch, nowMs: nowMs) + configurationUpdate }
         guard reply.isGranted else { return configurationUpdate }
         switch stage {
@@ -36,8 +36,8 @@ extension Election {
         case .candidate(var round) where !reply.isPreVote && reply.requestedEpoch == epoch:
             round.votes.insert(voter)
             stage = .candidate(round)
-            // The votes are valid only for the configuration under which they were requested.
-            return round.isWon && round.configuration == standing.configuration ? becomeLeader(nowMs: nowMs) : []
+            // The votes are valid only for the member set under which they were requested.
+            return round.isWon && round.memberSet == standing.memberSet ? becomeLeader(nowMs: nowMs) : []
         case .preCandidate, .candidate, .follower, .leader: return []
         }
     }
@@ -60,9 +60,9 @@ extension Election {
     /// Leader stickiness: a node that believes a leader is active does not help candidates to depose it. (Raft dissertation, 4.2.3)
     private func hasActiveLeader(_ nowMs: Int) -> Bool { isLeader || lastLeaderContactMs.map { nowMs - $0 < electionTimeoutMs } ?? false }
 
-    /// The candidate must be a voter in this node's configuration, unless the candidate has a newer configuration.
+    /// The candidate must be a voter in this node's member set, unless the candidate has a newer member set.
     private func isVoter(_ candidate: NodeID, _ request: VoteRequest, _ standing: VoterState) -> Bool {
-        request.configurationStamp > standing.configuration.stamp || standing.configuration.member(candidate)?.kind == .voter
+        request.memberSetStamp > standing.memberSet.stamp || standing.memberSet.member(candidate)?.kind == .voter
     }
 
     /// Failover Rule 1: one vote per epoch.
@@ -92,7 +92,7 @@ extension Election {
             case .handOver: electionTimeoutMs
             }
         electionDeadlineMs = nowMs + random.number(in: retryMs..<2 * retryMs)
-        let round = VotingRound(configuration: standing.configuration, votes: [ownID])
+        let round = VotingRound(memberSet: standing.memberSet, votes: [ownID])
         if kind == .preVote {
             stage = .preCandidate(round)
         } else {
@@ -103,8 +103,8 @@ extension Election {
             if round.isWon { return actions + becomeLeader(nowMs: nowMs) }
         }
         let request = VoteRequest(
-            kind: kind, epoch: kind == .preVote ? epoch.next : epoch, logEnd: standing.logEnd, stamp: standing.configuration.stamp)
-        return actions + standing.configuration.voters.filter { $0 != ownID }.map { .send(.voteRequest(request), to: $0) }
+            kind: kind, epoch: kind == .preVote ? epoch.next : epoch, logEnd: standing.logEnd, stamp: standing.memberSet.stamp)
+        return actions + standing.memberSet.voters.filter { $0 != ownID }.map { .send(.voteRequest(request), to: $0) }
     }
 
     mutating func becomeLeader(nowMs: Int) -> [Action] {

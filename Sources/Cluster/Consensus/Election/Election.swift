@@ -26,10 +26,10 @@ package struct Election: Sendable {
 
     /// A round of voting in progress.
     struct VotingRound: Equatable, Sendable {
-        let configuration: Configuration
+        let memberSet: MemberSet
         var votes: Set<NodeID>
 
-        var isWon: Bool { configuration.isMajority(votes) }
+        var isWon: Bool { memberSet.isMajority(votes) }
     }
 
     enum Stage: Equatable, Sendable {
@@ -99,11 +99,11 @@ package struct Election: Sendable {
     package mutating func checkTimeouts(nowMs: Int, standing: VoterState) -> [Action] {
         if case .leader(var contact) = stage {
             // Failover Rule 5: a leader steps down when no majority has responded for an election timeout.
-            let lost = contact.isQuorumLost(standing.configuration, timeoutMs: electionTimeoutMs, nowMs: nowMs)
+            let lost = contact.isQuorumLost(standing.memberSet, timeoutMs: electionTimeoutMs, nowMs: nowMs)
             stage = .leader(contact)
             return lost ? stopLeading(.quorumLost, nowMs: nowMs) : []
         }
-        let alone = standing.configuration.voters == [ownID]
+        let alone = standing.memberSet.voters == [ownID]
         guard nowMs >= electionDeadlineMs || alone else { return [] }
         guard mayCampaign(standing, nowMs: nowMs) else {
             resetElectionTimer(nowMs)
@@ -185,8 +185,8 @@ package struct Election: Sendable {
     package func isOutbidding(nowMs: Int) -> Bool { outbidBeganMs.map { nowMs - $0 < Self.transferMsMax } ?? false }
 
     /// Whether this node leads, and a majority has answered it within the last election timeout.
-    package func hasMajorityContact(_ configuration: Configuration, nowMs: Int) -> Bool {
-        guard case .leader(let contact) = stage, let heardMs = contact.lastMajorityContactMs(configuration) else { return false }
+    package func hasMajorityContact(_ memberSet: MemberSet, nowMs: Int) -> Bool {
+        guard case .leader(let contact) = stage, let heardMs = contact.lastMajorityContactMs(memberSet) else { return false }
         return heardMs >= nowMs - electionTimeoutMs
     }
 

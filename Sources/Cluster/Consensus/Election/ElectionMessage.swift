@@ -6,15 +6,15 @@ package enum ElectionMessage: Equatable, Sendable {
     case voteReply(VoteReply)
     /// The leader of this epoch asks the recipient to start an election immediately, for a planned switchover.
     case timeoutNow(Epoch)
-    /// The sender's configuration. A voter sends it to a candidate with an older one, and a candidate sends it to a voter that refused. A
-    /// non-leader durably installs a newer configuration from any sender. Otherwise one node could have the newer log and another the newer
-    /// configuration, and neither could be elected.
-    case configuration(Configuration)
+    /// The sender's member set. A voter sends it to a candidate with an older one, and a candidate sends it to a voter that refused. A
+    /// non-leader durably installs a newer member set from any sender. Otherwise one node could have the newer log and another the newer
+    /// member set, and neither could be elected.
+    case memberSet(MemberSet)
 }
 
 /// A request for a vote or a pre-vote.
-package struct VoteRequest: Equatable, Sendable {
-    package enum Kind: Equatable, Sendable {
+package struct VoteRequest: Equatable, Codable, Sendable {
+    package enum Kind: String, Codable, Sendable {
         /// Asks whether the recipient would grant a vote. The reply is not binding. (Raft dissertation, 9.6)
         case preVote
         case vote
@@ -26,18 +26,18 @@ package struct VoteRequest: Equatable, Sendable {
     /// The epoch that the candidate would lead. For `preVote`, this is the epoch after the candidate's current one.
     package let epoch: Epoch
     package let logEnd: LogEnd
-    package let configurationStamp: ConfigurationStamp
+    package let memberSetStamp: MemberSetStamp
 
-    package init(kind: Kind, epoch: Epoch, logEnd: LogEnd, stamp: ConfigurationStamp) {
+    package init(kind: Kind, epoch: Epoch, logEnd: LogEnd, stamp: MemberSetStamp) {
         self.kind = kind
         self.epoch = epoch
         self.logEnd = logEnd
-        self.configurationStamp = stamp
+        self.memberSetStamp = stamp
     }
 }
 
 /// The response to a `VoteRequest`.
-package struct VoteReply: Equatable, Sendable {
+package struct VoteReply: Equatable, Codable, Sendable {
     package let isPreVote: Bool
     package let requestedEpoch: Epoch
     /// The voter's current epoch.

@@ -16,30 +16,30 @@ package struct ElectionRules: Sendable {
     }
 
     /// Returns the number of nodes, including the master, that must store a new write if there are this many voters.
-    package func requiredCopies(_ configuration: Configuration, voters: Int) -> Int {
-        configuration.policy.acks.map { $0.requiredCopies(voters: voters) }.max() ?? ownAcks.requiredCopies(voters: voters)
+    package func requiredCopies(_ memberSet: MemberSet, voters: Int) -> Int {
+        memberSet.policy.acks.map { $0.requiredCopies(voters: voters) }.max() ?? ownAcks.requiredCopies(voters: voters)
     }
 
     /// Returns the number of nodes that store every acknowledged write.
-    package func guaranteedCopies(_ configuration: Configuration) -> Int {
-        let voters: Int = configuration.dataVoters.count
-        return configuration.policy.acks.map { $0.requiredCopies(voters: voters) }.min() ?? ownAcks.requiredCopies(voters: voters)
+    package func guaranteedCopies(_ memberSet: MemberSet) -> Int {
+        let voters: Int = memberSet.dataVoters.count
+        return memberSet.policy.acks.map { $0.requiredCopies(voters: voters) }.min() ?? ownAcks.requiredCopies(voters: voters)
     }
 
-    package func allowsElections(_ configuration: Configuration) -> Bool {
+    package func allowsElections(_ memberSet: MemberSet) -> Bool {
         // Two nodes cannot determine which of them is partitioned off.
-        isFailoverAutomatic && configuration.voters.count >= 3 && isElectionSafe(configuration)
+        isFailoverAutomatic && memberSet.voters.count >= 3 && isElectionSafe(memberSet)
     }
 
     /// Whether a master may have acknowledged a write that its successor lacks, even without a forced promotion.
-    package func mayLoseAcknowledgedWrites(_ configuration: Configuration) -> Bool {
-        configuration.witness == nil && !configuration.allowsFailover(copies: guaranteedCopies(configuration), mayLoseWrites: false)
+    package func mayLoseAcknowledgedWrites(_ memberSet: MemberSet) -> Bool {
+        memberSet.witness == nil && !memberSet.allowsFailover(copies: guaranteedCopies(memberSet), mayLoseWrites: false)
     }
 
     /// Whether an elected node has every acknowledged write, or the operator accepts that it may not.
-    package func isElectionSafe(_ configuration: Configuration) -> Bool {
+    package func isElectionSafe(_ memberSet: MemberSet) -> Bool {
         // Every in-sync node stores each write, and the witness votes only for in-sync nodes.
-        if configuration.witness != nil { return true }
-        return configuration.allowsFailover(copies: guaranteedCopies(configuration), mayLoseWrites: mayLoseWrites)
+        if memberSet.witness != nil { return true }
+        return memberSet.allowsFailover(copies: guaranteedCopies(memberSet), mayLoseWrites: mayLoseWrites)
     }
 }

@@ -23,18 +23,18 @@ package struct LeaderContact: Equatable, Sendable {
     }
 
     /// Returns the latest time at which a majority, including the leader, is known to have followed it, or nil if there is none yet.
-    package func lastMajorityContactMs(_ configuration: Configuration) -> Int? {
-        let times = configuration.voters.compactMap { $0 == ownID ? Int.max : ackedHeartbeatSentMs[$0] }.sorted(by: >)
-        return configuration.majoritySize <= times.count && configuration.majoritySize > 0 ? times[configuration.majoritySize - 1] : nil
+    package func lastMajorityContactMs(_ memberSet: MemberSet) -> Int? {
+        let times = memberSet.voters.compactMap { $0 == ownID ? Int.max : ackedHeartbeatSentMs[$0] }.sorted(by: >)
+        return memberSet.majoritySize <= times.count && memberSet.majoritySize > 0 ? times[memberSet.majoritySize - 1] : nil
     }
 
     /// Whether no majority has responded for `timeoutMs`. (Raft dissertation, 6.2)
     ///
     /// The timeout restarts if the voters have changed since the last check, because a new voter has had no time to respond.
-    package mutating func isQuorumLost(_ configuration: Configuration, timeoutMs: Int, nowMs: Int) -> Bool {
-        if let lastCheckedVoters, lastCheckedVoters != configuration.voters { timeoutStartMs = nowMs }
-        lastCheckedVoters = configuration.voters
-        let heardMs = max(lastMajorityContactMs(configuration) ?? .min, timeoutStartMs)
+    package mutating func isQuorumLost(_ memberSet: MemberSet, timeoutMs: Int, nowMs: Int) -> Bool {
+        if let lastCheckedVoters, lastCheckedVoters != memberSet.voters { timeoutStartMs = nowMs }
+        lastCheckedVoters = memberSet.voters
+        let heardMs = max(lastMajorityContactMs(memberSet) ?? .min, timeoutStartMs)
         return heardMs < nowMs - timeoutMs
     }
 }

@@ -1,7 +1,7 @@
 package import ClusterModel
 
 /// A node's election status, as it reports it to a peer.
-package struct PeerStatus: Equatable, Sendable {
+package struct PeerStatus: Equatable, Codable, Sendable {
     package let id: NodeID
     package let epoch: Epoch
     /// Whether the node is the leader of `epoch`.

@@ -7,7 +7,7 @@ package struct VoterState: Equatable, Sendable {
     /// The last entry that the node ever acknowledged. It is beyond `logEnd` only if the disk lost data. Votes use this position, because a
     /// leader may have counted the ack toward a commit.
     package let acknowledgedLogEnd: LogEnd
-    package let configuration: Configuration
+    package let memberSet: MemberSet
     /// Whether the node could serve as master: the database that it manages is running, failover is automatic, and no rebuild is active.
     /// A node votes even if this is false.
     package let isElectable: Bool
@@ -20,22 +20,22 @@ package struct VoterState: Equatable, Sendable {
     package let inSyncCandidates: [NodeID]?
 
     package init(
-        logEnd: LogEnd, acknowledged: LogEnd = .start, configuration: Configuration, isElectable: Bool, campaignsLast: Bool = false,
+        logEnd: LogEnd, acknowledged: LogEnd = .start, memberSet: MemberSet, isElectable: Bool, campaignsLast: Bool = false,
         onlyRelaysLog: Bool = false, trusted: [NodeID]? = nil
     ) {
         self.onlyRelaysLog = onlyRelaysLog
         self.inSyncCandidates = trusted
         self.logEnd = logEnd
         self.acknowledgedLogEnd = acknowledged
-        self.configuration = configuration
+        self.memberSet = memberSet
         self.isElectable = isElectable
         self.campaignsLast = campaignsLast
     }
 
     /// Returns the state of a node that has given way after a split and has not caught up since, so that its log proves nothing.
     /// Such a node abstains, unless the only other voter needs its vote: no third node can have led then.
-    package static func yielded(_ configuration: Configuration) -> VoterState? {
-        configuration.voters.count == 2 ? VoterState(logEnd: .start, configuration: configuration, isElectable: false) : nil
+    package static func yielded(_ memberSet: MemberSet) -> VoterState? {
+        memberSet.voters.count == 2 ? VoterState(logEnd: .start, memberSet: memberSet, isElectable: false) : nil
     }
 
     package var hasLostAckedEntries: Bool { logEnd < acknowledgedLogEnd }
@@ -44,5 +44,5 @@ package struct VoterState: Equatable, Sendable {
     package var logEndMinForVote: LogEnd { max(logEnd, acknowledgedLogEnd) }
 
     /// Learners, witnesses and nodes whose log lost acknowledged entries never campaign.
-    package func mayCampaign(_ own: NodeID) -> Bool { isElectable && !hasLostAckedEntries && configuration.member(own)?.kind == .voter }
+    package func mayCampaign(_ own: NodeID) -> Bool { isElectable && !hasLostAckedEntries && memberSet.member(own)?.kind == .voter }
 }

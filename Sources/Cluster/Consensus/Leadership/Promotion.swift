@@ -23,7 +23,7 @@ package enum Promotion: Equatable, Sendable {
     }
 }
 
-extension Configuration {
+extension MemberSet {
     /// - Parameters:
     ///   - copies: The minimum number of nodes that store each acknowledged write.
     ///   - isForced: Promote the node even if acknowledged writes can be lost.

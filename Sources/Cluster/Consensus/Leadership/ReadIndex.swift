@@ -42,7 +42,7 @@ package struct ReadIndex<Read> {
 extension ReadIndex: Sendable where Read: Sendable {}
 extension ReadIndex.WaitingRead: Sendable where Read: Sendable {}
 
-extension Configuration {
+extension MemberSet {
     /// Returns the newest heartbeat that a majority, including the leader, has acknowledged.
     ///
     /// - Parameter answered: Returns the newest heartbeat that a voter has acknowledged, or 0 if there is none.

@@ -25,12 +25,12 @@ package struct UnelectedLeadership: Equatable, Sendable {
     }
 
     /// Whether the node may lead. Check again after asking the other members for a later epoch: a member list may have arrived meanwhile.
-    package func isAllowed(_ own: NodeID, _ configuration: Configuration, _ rules: ElectionRules) -> Bool {
+    package func isAllowed(_ own: NodeID, _ memberSet: MemberSet, _ rules: ElectionRules) -> Bool {
         // A node that was removed from the cluster, or is not a voter, cannot be its master.
-        guard !configuration.isKnown || configuration.member(own)?.kind == .voter else { return false }
+        guard !memberSet.isKnown || memberSet.member(own)?.kind == .voter else { return false }
         // An epoch that this node has seen or voted in, but did not win, belongs to another node.
         guard hardState.votedFor == own || hardState == .initial else { return false }
-        if wasMaster { return !rules.allowsElections(configuration) && !mayHaveLostSentWrites && !othersMayElect }
-        return isBootstrapNode && !hasInDoubtWrites && (!configuration.isKnown || configuration.voters == [own])
+        if wasMaster { return !rules.allowsElections(memberSet) && !mayHaveLostSentWrites && !othersMayElect }
+        return isBootstrapNode && !hasInDoubtWrites && (!memberSet.isKnown || memberSet.voters == [own])
     }
 }

@@ -37,7 +37,7 @@ package struct InSyncSet: Equatable, Sendable {
     private let ownID: NodeID
     private let epoch: Epoch
     private let epochStart: Position
-    private let configuration: Configuration
+    private let memberSet: MemberSet
     private var lastRecordNumber: UInt64 = 0
     /// This leader's latest record on the witness, or nil if the witness has stored none yet.
     package private(set) var recorded: InSyncRecord?
@@ -51,18 +51,18 @@ package struct InSyncSet: Equatable, Sendable {
     /// - Parameters:
     ///   - begun: The epoch's first entry. If there is none, or the witness joined later, the end of the leader's log at the time when
     ///     commits began to require all data nodes.
-    package init(own: NodeID, epoch: Epoch, begun: Position, configuration: Configuration) {
+    package init(own: NodeID, epoch: Epoch, begun: Position, memberSet: MemberSet) {
         self.ownID = own
         self.epoch = epoch
         self.epochStart = begun
-        self.configuration = configuration
+        self.memberSet = memberSet
     }
 
     /// The nodes that must currently all store a transaction.
-    package var requiredNodes: [NodeID] { Set(recorded?.members ?? configuration.dataVoters).union(pendingRecord?.members ?? []).sorted() }
+    package var requiredNodes: [NodeID] { Set(recorded?.members ?? memberSet.dataVoters).union(pendingRecord?.members ?? []).sorted() }
 
     /// The minimum size of the set: every majority that excludes the witness must intersect it.
-    package var memberCountMin: Int { max(1, configuration.dataVoters.count - configuration.majoritySize + 1) }
+    package var memberCountMin: Int { max(1, memberSet.dataVoters.count - memberSet.majoritySize + 1) }
 
     /// Proposes these data nodes, which include the leader and are keeping up with it, as the new set (Failover Rule 7).
     ///
@@ -71,8 +71,8 @@ package struct InSyncSet: Equatable, Sendable {
     ///
     /// - Parameter listHolders: The nodes that have stored the member list.
     package mutating func proposeMembers(_ nodes: Set<NodeID>, quorum: QuorumTracker, listHolders: Set<NodeID>) -> [Action] {
-        guard configuration.isMajority(listHolders) else { return [] }
-        let next = configuration.dataVoters.filter {
+        guard memberSet.isMajority(listHolders) else { return [] }
+        let next = memberSet.dataVoters.filter {
             nodes.contains($0) && (recorded?.members.contains($0) ?? false || storesAllCommitted($0, quorum))
         }
         guard !isFrozen, pendingRecord == nil, next != recorded?.members, next.contains(ownID), next.count >= memberCountMin else { return [] }
@@ -102,13 +102,13 @@ package struct InSyncSet: Equatable, Sendable {
     /// Freezes the set. Commits still require its nodes until `canBeDropped` is true.
     package mutating func witnessRemoved() { isFrozen = true }
 
-    /// Whether the configuration with the witness can no longer elect a leader. `holders` are the nodes that have stored the configuration
+    /// Whether the member set with the witness can no longer elect a leader. `holders` are the nodes that have stored the member set
     /// without the witness, and therefore vote for no candidate with an older one.
     ///
     /// Once the whole set has the new list, no other node can win: the witness votes only for nodes in the set, and every majority without
     /// the witness includes one of them.
     package func canBeDropped(installedBy holders: Set<NodeID>) -> Bool {
-        isFrozen && (holders.isSuperset(of: requiredNodes) || !configuration.isMajority(Set(configuration.voters).subtracting(holders)))
+        isFrozen && (holders.isSuperset(of: requiredNodes) || !memberSet.isMajority(Set(memberSet.voters).subtracting(holders)))
     }
 
     /// A node joins the set only if it durably stores all committed entries. Any entry before `epochStart` may have been committed.
@@ -123,7 +123,7 @@ extension InSyncRecord {
 
     package init?(text: String) {
         let parts = text.split(separator: ":")
-        guard parts.count == 2, let stamp = ConfigurationStamp(text: parts[0]) else { return nil }
+        guard parts.count == 2, let stamp = MemberSetStamp(text: parts[0]) else { return nil }
         let words = parts[1].split(separator: ",")
         let members = words.compactMap { NodeID($0) }
         guard members.count == words.count else { return nil }

@@ -28,6 +28,8 @@ package struct MemberChanges: Sendable {
         package let connectedNodes: Set<NodeID>
         /// Whether the master serves, so that its watermark covers every acknowledged write.
         package let isServing: Bool
+        /// See `ConfigurationWriter.isOnQuorum`.
+        package var isConfigurationOnQuorum: Bool = true
 
         package init(rules: ElectionRules, quorum: QuorumTracker, logEnd: Position, present: Set<NodeID>, isServing: Bool = false) {
             self.isServing = isServing
@@ -57,15 +59,15 @@ package struct MemberChanges: Sendable {
     package static func start(
         own: Member, epoch: Epoch, list: MemberList, rules: ElectionRules, marker: Position, othersMayElect: Bool = false
     ) -> (MemberChanges, [Action]) {
-        let known = list.configuration.member(own.id)
-        precondition(!list.configuration.isKnown || known?.uuid == own.uuid, "a master is in its member list, or bootstraps it")
-        let elects = rules.allowsElections(list.configuration)
+        let known = list.memberSet.member(own.id)
+        precondition(!list.memberSet.isKnown || known?.uuid == own.uuid, "a master is in its member list, or bootstraps it")
+        let elects = rules.allowsElections(list.memberSet)
         if known != nil, elects || othersMayElect {
             // The master's address may have changed, too.
-            let members = list.configuration.members.map {
+            let members = list.memberSet.members.map {
                 $0.id == own.id ? Member(id: own.id, uuid: own.uuid, address: own.address, kind: $0.kind) : $0
             }
-            let moved = list.with(Configuration(stamp: list.configuration.stamp, members: members, policy: list.configuration.policy))
+            let moved = list.with(MemberSet(stamp: list.memberSet.stamp, members: members, policy: list.memberSet.policy))
             var new = MemberChanges(own: own, epoch: epoch, list: moved)
             new.othersMayElect = !elects
             let actions = new.beginReconfiguring(moved, marker: marker)
@@ -75,7 +77,7 @@ package struct MemberChanges: Sendable {
         let now = Member(id: own.id, uuid: own.uuid, address: own.address, kind: known?.kind ?? .voter)
         var new = MemberChanges(own: now, epoch: epoch, list: list)
         if now == known { return (new, []) }
-        new.adoptList(list.with(new.nextConfiguration(list.configuration.members.filter { $0.id != now.id } + [now])))
+        new.adoptList(list.with(new.nextConfiguration(list.memberSet.members.filter { $0.id != now.id } + [now])))
         return (new, [.install(new.list), .distributeList])
     }
 
@@ -84,29 +86,29 @@ package struct MemberChanges: Sendable {
         self.epoch = epoch
         self.list = list
         othersMayElect = false
-        installedBy = list.configuration.isKnown ? [own.id] : []
+        installedBy = list.memberSet.isKnown ? [own.id] : []
     }
 
     private mutating func adoptList(_ list: MemberList) {
         self.list = list
         installedBy = [ownMember.id]
-        reconfiguration?.recordInstallation(by: ownMember.id, list.configuration.stamp)
+        reconfiguration?.recordInstallation(by: ownMember.id, list.memberSet.stamp)
     }
 
-    private var configuration: Configuration { list.configuration }
+    private var memberSet: MemberSet { list.memberSet }
 
-    private func nextConfiguration(_ members: [Member], policy: QuorumPolicy? = nil) -> Configuration {
-        let old = configuration.stamp
-        return Configuration(
-            stamp: ConfigurationStamp(epoch: max(epoch, old.epoch), version: old.version + 1), members: members,
-            policy: policy ?? configuration.policy)
+    private func nextConfiguration(_ members: [Member], policy: QuorumPolicy? = nil) -> MemberSet {
+        let old = memberSet.stamp
+        return MemberSet(
+            stamp: MemberSetStamp(epoch: max(epoch, old.epoch), version: old.version + 1), members: members,
+            policy: policy ?? memberSet.policy)
     }
 
     /// Switches to the reconfiguration protocol that automatic elections require.
     private mutating func beginReconfiguring(_ list: MemberList, marker: Position) -> [Action] {
-        let (new, _) = Reconfiguration.start(own: ownMember.id, epoch: epoch, marker: marker, configuration: list.configuration)
+        let (new, _) = Reconfiguration.start(own: ownMember.id, epoch: epoch, marker: marker, memberSet: list.memberSet)
         reconfiguration = new
-        adoptList(list.with(new.configuration))
+        adoptList(list.with(new.memberSet))
         return [.install(self.list), .distributeList]
     }
 
@@ -114,23 +116,23 @@ package struct MemberChanges: Sendable {
 
     /// Applies the election settings, which may have changed. Call this before each membership change, and perform the returned actions.
     package mutating func reviewElectionRules(_ facts: ClusterView) -> [Action] {
-        let elects = facts.rules.allowsElections(configuration)
-        if elects || configuration.isMajority(installedBy) { othersMayElect = false }
+        let elects = facts.rules.allowsElections(memberSet)
+        if elects || memberSet.isMajority(installedBy) { othersMayElect = false }
         if !elects, !othersMayElect { reconfiguration = nil }
         return elects && reconfiguration == nil ? beginReconfiguring(list, marker: facts.logEnd) : []
     }
 
     /// Returns the number of nodes that must store a write in a cluster without a witness.
     package func requiredCopies(_ rules: ElectionRules) -> Int {
-        let holders = configuration.dataVoters.count
-        let copies = rules.requiredCopies(configuration, voters: holders)
+        let holders = memberSet.dataVoters.count
+        let copies = rules.requiredCopies(memberSet, voters: holders)
         // While other nodes may still hold an election, a majority must store each write, so that any winner has it.
         return othersMayElect ? max(copies, holders / 2 + 1) : copies
     }
 
     /// Takes the next step that is safe toward the master's own `replication.acks`. A change passes through a list with both values.
     package mutating func reviewAcks(_ facts: ClusterView) throws(MembershipRefusal) -> [Action] {
-        var policy: QuorumPolicy = configuration.policy
+        var policy: QuorumPolicy = memberSet.policy
         let wanted: CommitAcks = facts.rules.ownAcks
         if policy.acks == [wanted] { return [] }
         if policy.acks.count == 1 {
@@ -140,71 +142,71 @@ package struct MemberChanges: Sendable {
             guard let acks = candidates.first(where: { mayStandAlone($0, facts) }) else { return [] }
             policy.acks = [acks]
         }
-        return try changeMembers(to: configuration.members, list.removedMembers, facts, policy: policy)
+        return try changeMembers(to: memberSet.members, list.removedMembers, facts, policy: policy)
     }
 
     private func mayStandAlone(_ acks: CommitAcks, _ facts: ClusterView) -> Bool {
-        let voters: Set<NodeID> = Set(configuration.dataVoters)
+        let voters: Set<NodeID> = Set(memberSet.dataVoters)
         let copies: Int = acks.requiredCopies(voters: voters.count)
-        let required: Int = facts.rules.requiredCopies(configuration, voters: voters.count)
+        let required: Int = facts.rules.requiredCopies(memberSet, voters: voters.count)
         // The list must not promise more copies than the acknowledged writes have.
-        if min(copies, voters.count) > (configuration.policy.acks.isEmpty ? 1 : facts.rules.guaranteedCopies(configuration)) {
+        if min(copies, voters.count) > (memberSet.policy.acks.isEmpty ? 1 : facts.rules.guaranteedCopies(memberSet)) {
             return facts.isServing && facts.quorum.copiesOfWatermark(among: voters) >= min(copies, voters.count)
         }
         guard copies < required else { return true }
         // Commits may do with fewer copies once no node can be elected on the former promise. Only an operator promotes a voter that is away.
-        let couldElect: Bool = voters.count >= 3 && configuration.allowsFailover(copies: required, mayLoseWrites: false)
-        return installedBy.isSuperset(of: voters.intersection(facts.connectedNodes)) && (!couldElect || configuration.isMajority(installedBy))
+        let couldElect: Bool = voters.count >= 3 && memberSet.allowsFailover(copies: required, mayLoseWrites: false)
+        return installedBy.isSuperset(of: voters.intersection(facts.connectedNodes)) && (!couldElect || memberSet.isMajority(installedBy))
     }
 
     /// Admits a joining node and returns its member entry. Respond to the node only after performing the actions.
     package mutating func admit(_ applicant: JoinRequest, _ facts: ClusterView) throws(MembershipRefusal) -> (Member, [Action]) {
         let member = try list.memberEntry(applicant, by: ownMember)
-        guard configuration.member(member.id) != member else { return (member, []) }
-        if member.kind == .witness, configuration.witness == nil { try checkWitnessMayJoin() }
-        return (member, try changeMembers(to: configuration.members.filter { $0.id != member.id } + [member], list.removedMembers, facts))
+        guard memberSet.member(member.id) != member else { return (member, []) }
+        if member.kind == .witness, memberSet.witness == nil { try checkWitnessMayJoin() }
+        return (member, try changeMembers(to: memberSet.members.filter { $0.id != member.id } + [member], list.removedMembers, facts))
     }
 
     /// Whether an admitted node may be sent its ID now; otherwise it has to retry. Until a majority stores the list, a later master could
     /// assign the same ID to another new node.
     package func maySendID(to applicant: JoinRequest) -> Bool {
-        reconfiguration == nil || applicant.requestedID != nil || configuration.isMajority(installedBy)
+        reconfiguration == nil || applicant.requestedID != nil || memberSet.isMajority(installedBy)
     }
 
     /// Whether the current list is committed, so that every future leader has this list or a later one.
-    package var isListCommitted: Bool { reconfiguration == nil || configuration.isMajority(installedBy) }
+    package var isListCommitted: Bool { reconfiguration == nil || memberSet.isMajority(installedBy) }
 
     /// A witness joins last, when the data nodes are voters and know of each other.
     private func checkWitnessMayJoin() throws(MembershipRefusal) {
-        let holders = configuration.dataVoters.count
+        let holders = memberSet.dataVoters.count
         guard holders > 0, holders % 2 == 0 else { throw .witnessNeedsEven(holders: holders) }
-        guard configuration.isMajority(installedBy) else { throw .notYet(.notInstalled) }
+        guard memberSet.isMajority(installedBy) else { throw .notYet(.notInstalled) }
     }
 
     /// Removes a node permanently.
     package mutating func remove(_ id: NodeID, _ facts: ClusterView) throws(MembershipRefusal) -> (Member, [Action]) {
-        guard id != ownMember.id, let member = configuration.member(id) else { throw .unknownNode(id) }
+        guard id != ownMember.id, let member = memberSet.member(id) else { throw .unknownNode(id) }
         if member.kind == .voter { try checkVoterMayLeave(id, facts) }
         let gone = MemberList.RemovedMember(uuid: member.uuid, id: id, address: member.address.description)
-        return (member, try changeMembers(to: configuration.members.filter { $0.id != id }, list.removedMembers + [gone], facts))
+        return (member, try changeMembers(to: memberSet.members.filter { $0.id != id }, list.removedMembers + [gone], facts))
     }
 
     /// Makes a voter a learner. For the quorums, that is the same change as its removal.
     package mutating func demote(_ id: NodeID, _ facts: ClusterView) throws(MembershipRefusal) -> [Action] {
-        guard id != ownMember.id, configuration.member(id)?.kind == .voter else { return [] }
+        guard id != ownMember.id, memberSet.member(id)?.kind == .voter else { return [] }
         try checkVoterMayLeave(id, facts)
-        return try changeMembers(to: configuration.members.map { $0.id == id ? $0.withKind(.learner) : $0 }, list.removedMembers, facts)
+        return try changeMembers(to: memberSet.members.map { $0.id == id ? $0.withKind(.learner) : $0 }, list.removedMembers, facts)
     }
 
     /// Carries out an operator's choice in one change, so that a refusal leaves nothing to take effect later. A vote follows once the node has caught up.
     package mutating func setVote(of id: NodeID, to votes: Bool, _ facts: ClusterView) throws(MembershipRefusal) -> [Action] {
-        guard let member = configuration.member(id), member.kind != .witness, votes || id != ownMember.id else { throw .unknownNode(id) }
-        var policy: QuorumPolicy = configuration.policy
+        guard let member = memberSet.member(id), member.kind != .witness, votes || id != ownMember.id else { throw .unknownNode(id) }
+        var policy: QuorumPolicy = memberSet.policy
         if votes { policy.nonVoters.remove(id) } else { policy.nonVoters.insert(id) }
-        guard policy != configuration.policy else { return [] }
+        guard policy != memberSet.policy else { return [] }
         if member.kind == .voter { try checkVoterMayLeave(id, facts) }
         return try changeMembers(
-            to: configuration.members.map { $0.id == id ? $0.withKind(.learner) : $0 }, list.removedMembers, facts, policy: policy)
+            to: memberSet.members.map { $0.id == id ? $0.withKind(.learner) : $0 }, list.removedMembers, facts, policy: policy)
     }
 
     private func checkVoterMayLeave(_ id: NodeID, _ facts: ClusterView) throws(MembershipRefusal) {
@@ -212,7 +214,7 @@ package struct MemberChanges: Sendable {
         guard facts.quorum.hasSyncedEpochStart else { throw .notYet(.epochNotCommitted) }
         guard reconfiguration != nil else { return }
         // Without a reachable majority, no further write or membership change would be possible.
-        let rest = Configuration(stamp: configuration.stamp, members: configuration.members.filter { $0.id != id })
+        let rest = MemberSet(stamp: memberSet.stamp, members: memberSet.members.filter { $0.id != id })
         let here = facts.connectedNodes.union([ownMember.id])
         guard rest.isMajority(here) else { throw .tooFewLeft(away: rest.voters.filter { !here.contains($0) }) }
     }
@@ -222,31 +224,31 @@ package struct MemberChanges: Sendable {
     ///
     /// Every acknowledged write must already have the number of copies that the new voters require. The learner need not have one of them.
     package mutating func promote(_ id: NodeID, _ facts: ClusterView) throws(MembershipRefusal) -> [Action] {
-        guard let member = configuration.member(id), member.kind == .learner, !configuration.policy.nonVoters.contains(id) else { return [] }
-        guard configuration.witness == nil else { throw .notYet(.blockedByWitness) }
+        guard let member = memberSet.member(id), member.kind == .learner, !memberSet.policy.nonVoters.contains(id) else { return [] }
+        guard memberSet.witness == nil else { throw .notYet(.blockedByWitness) }
         if let refusal = reconfiguration?.reasonToWait(facts.quorum) { throw .notYet(refusal) }
-        let voters = Set(configuration.dataVoters + [id])
-        let copies = facts.rules.requiredCopies(configuration, voters: voters.count)
+        let voters = Set(memberSet.dataVoters + [id])
+        let copies = facts.rules.requiredCopies(memberSet, voters: voters.count)
         // Commits first adopt the new quorum, which implies the present one. It does not imply the in-sync set of a witness that has just
         // been removed, unless that is the master alone.
-        if facts.quorum.requiredCopies < copies, facts.quorum.requiredCopies < 2 || configuration.dataVoters.allSatisfy(facts.quorum.counts) {
+        if facts.quorum.requiredCopies < copies, facts.quorum.requiredCopies < 2 || memberSet.dataVoters.allSatisfy(facts.quorum.counts) {
             return [.requireCopies(voters: voters, copies: copies)]
         }
         guard facts.quorum.copiesOfWatermark(among: voters) >= min(copies, voters.count) else { throw .notYet(.logNotCommitted) }
-        return try changeMembers(to: configuration.members.map { $0.id == id ? $0.withKind(.voter) : $0 }, list.removedMembers, facts)
+        return try changeMembers(to: memberSet.members.map { $0.id == id ? $0.withKind(.voter) : $0 }, list.removedMembers, facts)
     }
 
     /// Whether commits still count a learner whose promotion was abandoned. `candidates` are the responsive nodes that want a vote. If so, the
     /// caller must restore the quorum of the current voters.
     package func countsAbandonedLearner(_ quorum: QuorumTracker, candidates: Set<NodeID>) -> Bool {
-        let promotable: Set<NodeID> = candidates.subtracting(configuration.policy.nonVoters)
-        return configuration.members.contains { $0.kind == .learner && quorum.counts($0.id) && !promotable.contains($0.id) }
+        let promotable: Set<NodeID> = candidates.subtracting(memberSet.policy.nonVoters)
+        return memberSet.members.contains { $0.kind == .learner && quorum.counts($0.id) && !promotable.contains($0.id) }
     }
 
     /// An excluded node has joined the forced side, so it may be admitted from now on.
     package mutating func endExclusion(of id: NodeID, _ facts: ClusterView) throws(MembershipRefusal) -> [Action] {
         guard var split = list.split, split.excluded.remove(id) != nil else { return [] }
-        return try changeMembers(to: configuration.members, list.removedMembers, facts, split: split)
+        return try changeMembers(to: memberSet.members, list.removedMembers, facts, split: split)
     }
 
     private mutating func changeMembers(
@@ -258,11 +260,14 @@ package struct MemberChanges: Sendable {
             ?? (list.isFromForcedPromotion && !installedBy.isSuperset(of: members.map(\.id)))
         guard var reconfiguration else {
             let next = nextConfiguration(members, policy: policy)
-            if configuration.witness != nil, next.dataVoters != configuration.dataVoters { throw .notYet(.blockedByWitness) }
+            if memberSet.witness != nil, next.dataVoters != memberSet.dataVoters { throw .notYet(.blockedByWitness) }
             let list = MemberList(next, removed: removed, isForced: isForced, split: split)
             if facts.rules.allowsElections(next) { return beginReconfiguring(list, marker: facts.logEnd) }
             adoptList(list)
             return [.install(self.list), .distributeList]
+        }
+        guard facts.isConfigurationOnQuorum || MemberSet(stamp: memberSet.stamp, members: members).voters == memberSet.voters else {
+            throw .notYet(.notInstalled)
         }
         do throws(Reconfiguration.Refusal) {
             _ = try reconfiguration.propose(members, policy: policy, quorum: facts.quorum, logEnd: facts.logEnd)
@@ -270,8 +275,8 @@ package struct MemberChanges: Sendable {
             throw .notYet(error)
         }
         self.reconfiguration = reconfiguration
-        othersMayElect = !facts.rules.allowsElections(reconfiguration.configuration)
-        adoptList(MemberList(reconfiguration.configuration, removed: removed, isForced: isForced, split: split))
+        othersMayElect = !facts.rules.allowsElections(reconfiguration.memberSet)
+        adoptList(MemberList(reconfiguration.memberSet, removed: removed, isForced: isForced, split: split))
         return [.install(list), .distributeList]
     }
 
@@ -280,9 +285,9 @@ package struct MemberChanges: Sendable {
     package mutating func oldListsCannotElect() { othersMayElect = false }
 
     /// A node has stored the list with this stamp.
-    package mutating func recordInstallation(by id: NodeID, _ stamp: ConfigurationStamp) {
+    package mutating func recordInstallation(by id: NodeID, _ stamp: MemberSetStamp) {
         reconfiguration?.recordInstallation(by: id, stamp)
-        if stamp == configuration.stamp { installedBy.formUnion([id, ownMember.id]) }
-        if configuration.isMajority(installedBy) { othersMayElect = false }
+        if stamp == memberSet.stamp { installedBy.formUnion([id, ownMember.id]) }
+        if memberSet.isMajority(installedBy) { othersMayElect = false }
     }
 }

@@ -60,13 +60,13 @@ extension MemberList {
         guard uuid != master.uuid else { throw .isMaster }
         guard Self.isValidField(uuid), Self.isValidField(applicant.address), let address = NodeAddress(applicant.address) else { throw .unwritable }
         if let gone = removedMembers.first(where: { $0.uuid == uuid }) { throw .removed(gone.id) }
-        if let known = configuration.members.first(where: { $0.uuid == uuid }) {
+        if let known = memberSet.members.first(where: { $0.uuid == uuid }) {
             guard split?.excluded.contains(known.id) != true else { throw .excluded }
             if let wanted = applicant.requestedID, wanted != known.id { throw .hasOtherID(known.id) }
             guard (known.kind == .witness) == applicant.isWitness else { throw .otherKind(known.id) }
             return Member(id: known.id, uuid: uuid, address: address, kind: known.kind)
         }
-        if applicant.isWitness, let other = configuration.witness.flatMap(configuration.member) {
+        if applicant.isWitness, let other = memberSet.witness.flatMap(memberSet.member) {
             throw .secondWitness(other.id, at: other.address.description)
         }
         let id = try allocateID(applicant.requestedID)
@@ -74,7 +74,7 @@ extension MemberList {
     }
 
     private func allocateID(_ wanted: NodeID?) throws(MembershipRefusal) -> NodeID {
-        let taken = configuration.members.map { ($0.id, $0.address.description) } + removedMembers.map { ($0.id, $0.address) }
+        let taken = memberSet.members.map { ($0.id, $0.address.description) } + removedMembers.map { ($0.id, $0.address) }
         if let wanted, wanted > .max { throw .noSuchID(wanted) }
         if let wanted, let (_, other) = taken.first(where: { $0.0 == wanted }) { throw .idTaken(wanted, by: other) }
         let next = NodeID(rawValue: (taken.map(\.0.rawValue).max() ?? 0) + 1).flatMap { $0 <= .max ? $0 : nil }

@@ -15,15 +15,15 @@ package struct MemberList: Hashable, Sendable {
         }
     }
 
-    package let configuration: Configuration
+    package let memberSet: MemberSet
     package let removedMembers: [RemovedMember]
     /// A forced promotion excluded some members, which may have a master of their own. Stays set until all members have the list.
     package let isFromForcedPromotion: Bool
     /// The last forced promotion in this list's past.
     package let split: Split?
 
-    package init(_ configuration: Configuration, removed: [RemovedMember] = [], isForced: Bool = false, split: Split? = nil) {
-        self.configuration = configuration
+    package init(_ memberSet: MemberSet, removed: [RemovedMember] = [], isForced: Bool = false, split: Split? = nil) {
+        self.memberSet = memberSet
         self.removedMembers = removed
         self.isFromForcedPromotion = isForced
         self.split = split
@@ -32,16 +32,16 @@ package struct MemberList: Hashable, Sendable {
     /// The list of a node that does not know its cluster yet.
     package static let unknown = MemberList(.unknown)
 
-    package func with(_ configuration: Configuration, isForced: Bool? = nil) -> MemberList {
-        MemberList(configuration, removed: removedMembers, isForced: isForced ?? self.isFromForcedPromotion, split: split)
+    package func with(_ memberSet: MemberSet, isForced: Bool? = nil) -> MemberList {
+        MemberList(memberSet, removed: removedMembers, isForced: isForced ?? self.isFromForcedPromotion, split: split)
     }
 
     /// Whether the list contains this exact node, with the same ID and the same data directory UUID.
-    package func contains(_ member: Member) -> Bool { configuration.member(member.id)?.uuid == member.uuid }
+    package func contains(_ member: Member) -> Bool { memberSet.member(member.id)?.uuid == member.uuid }
 
     /// Rejects a peer that claims this node's own ID, a member's ID with another UUID, or an ID that a known list does not contain.
     package func acceptsPeer(_ id: NodeID, uuid: String, own: NodeID) -> Bool {
-        id != own && configuration.member(id).map { $0.uuid == uuid } ?? !configuration.isKnown
+        id != own && memberSet.member(id).map { $0.uuid == uuid } ?? !memberSet.isKnown
     }
 }
 
@@ -87,7 +87,7 @@ package enum MemberListError: Error, Equatable, Sendable {
 extension MemberList {
     /// The list's first internal inconsistency, or nil if there is none.
     package var validationError: MemberListError? {
-        let members = configuration.members
+        let members = memberSet.members
         for (index, member) in members.enumerated() {
             guard member.id <= .max else { return .noID(member.uuid) }
             for other in members[..<index] {
@@ -98,17 +98,17 @@ extension MemberList {
         }
         let witnesses = members.filter { $0.kind == .witness }
         if witnesses.count > 1 { return .twoWitnesses(witnesses[0].id, witnesses[1].id) }
-        return configuration.isKnown && configuration.dataVoters.isEmpty ? .noVoter : nil
+        return memberSet.isKnown && memberSet.dataVoters.isEmpty ? .noVoter : nil
     }
 
     /// Returns the reason that the list is invalid for this node, or nil if it is valid.
     package func validationError(for own: NodeIdentity) -> MemberListError? {
         if let validationError { return validationError }
-        guard configuration.isKnown else { return nil }
-        if let id = own.id, let other = configuration.member(id), other.uuid != own.uuid {
+        guard memberSet.isKnown else { return nil }
+        if let id = own.id, let other = memberSet.member(id), other.uuid != own.uuid {
             return .ownIDOfAnother(id, uuid: other.uuid, address: other.address.description)
         }
-        guard let listed = configuration.members.first(where: { $0.uuid == own.uuid }) else {
+        guard let listed = memberSet.members.first(where: { $0.uuid == own.uuid }) else {
             return removedMembers.contains { $0.uuid == own.uuid } ? nil : .ownMissing
         }
         guard listed.id == own.id else { return .ownUnderOtherID(listed.id, own: own.id) }

@@ -21,7 +21,7 @@ package struct SiteMap: Equatable, Sendable {
     package func isPreferred(_ id: NodeID) -> Bool { site(of: id) == preferredSite }
 
     /// Whether the node lets a voter of the preferred site campaign first. The leader that has just failed is not worth the wait.
-    package func defersCampaign(of id: NodeID, in configuration: Configuration, lastLeader: NodeID?) -> Bool {
-        preferredSite != nil && !isPreferred(id) && configuration.dataVoters.contains { $0 != lastLeader && isPreferred($0) }
+    package func defersCampaign(of id: NodeID, in memberSet: MemberSet, lastLeader: NodeID?) -> Bool {
+        preferredSite != nil && !isPreferred(id) && memberSet.dataVoters.contains { $0 != lastLeader && isPreferred($0) }
     }
 }

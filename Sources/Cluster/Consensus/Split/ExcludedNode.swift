@@ -60,7 +60,7 @@ package struct ExcludedNode: Sendable {
         let join: SplitVerdict = claim.epoch > epoch ? .join : .outbid
         switch role {
         case .follower(let leader, let silentMs):
-            let hasLeaderJoined: Bool = leader.map { list.configuration.member($0) != nil && !split.excluded.contains($0) } ?? false
+            let hasLeaderJoined: Bool = leader.map { list.memberSet.member($0) != nil && !split.excluded.contains($0) } ?? false
             let waitMs: Int = (weWrote ? Self.leaderWaitTimeouts : leader == nil ? 0 : 1) * electionTimeoutMs
             if !hasLeaderJoined, silentMs < waitMs { return .wait }
         case .leader(let leader):
@@ -82,25 +82,5 @@ package struct ExcludedNode: Sendable {
 
 extension MemberList {
     /// Whether the forced side can give way in one step. With three voters, the others could elect a master that continues without it.
-    package var mayYield: Bool { configuration.voters.count < 3 }
-}
-
-extension PeerStatus {
-    /// Returns the verdict of a node of release 0.2.0, which answers no claims. Its status shows neither its clients' writes nor how long
-    /// it has served, so every entry counts as a write, and a master counts as having served throughout if its epoch precedes the promotion.
-    package func verdict(on claim: SplitClaim, _ split: Split, hasLedSteadily: Bool) -> SplitVerdict {
-        guard let logEnd else { return epoch > claim.epoch ? .outbid : .join }
-        let lastShared: UInt64 = claim.history.runs.last { $0.end.gtid?.epoch == logEnd.epoch && logEnd.epoch < split.id.epoch }?.lastSequence ?? 0
-        let weWrote: Bool = logEnd.epoch >= split.firstEpochAtRisk && logEnd.sequence > lastShared
-        if isLeader {
-            // A master that was suspended claims to lead until an election timeout shows that it has no followers.
-            guard hasLedSteadily else { return .wait }
-            if claim.lastWrite == nil { return .yieldIfUnwritten }
-            if weWrote, epoch < split.id.epoch, !split.isFinal { return .yield }
-        } else if hasLeader, epoch != claim.epoch {
-            return .wait
-        }
-        if weWrote, claim.lastWrite == nil { return .keepsWrites }
-        return epoch > claim.epoch || isLeader && epoch == claim.epoch ? .outbid : .join
-    }
+    package var mayYield: Bool { memberSet.voters.count < 3 }
 }

@@ -26,7 +26,7 @@ package struct Split: Hashable, Sendable {
         self.excluded = excluded
     }
 
-    /// The fields, separated by dashes. The text has no dot and is not a number, so release 0.2.0 ignores it as part of a list's stamp.
+    /// The fields, separated by dashes. The text has no dot and is not a number, which tells it from the other words of a stamp.
     package var text: String {
         ([isFinal ? "splitfinal" : "split", "\(id.serverID)", "\(firstEpoch)", "\(firstEpochAtRisk)", "\(beganAtUnixMs)"]
             + excluded.sorted().map { "\($0)" })
@@ -49,13 +49,13 @@ package struct Split: Hashable, Sendable {
 
 extension MemberList {
     /// The members that have yet to join the forced side.
-    package var excludedMembers: [Member] { configuration.members.filter { split?.excluded.contains($0.id) == true } }
+    package var excludedMembers: [Member] { memberSet.members.filter { split?.excluded.contains($0.id) == true } }
 
     /// Returns the list with which a node leads without a majority. All other members are learners until they have joined it and caught up.
     ///
     /// - Parameter firstEpochAtRisk: The epoch of the node's last log entry, or its new epoch if it is known to have every acknowledged write.
     package func forcing(_ promoted: WriterID, firstEpochAtRisk: Epoch, nowUnixMs: Int, isFinal: Bool = false) -> MemberList {
-        let members: [Member] = configuration.members.map { $0.withKind($0.id == promoted.node ? .voter : .learner) }
+        let members: [Member] = memberSet.members.map { $0.withKind($0.id == promoted.node ? .voter : .learner) }
         let open: Split? = excludedMembers.isEmpty ? nil : split
         // Gateways order promotions by their times.
         let beganAtUnixMs: Int = max(nowUnixMs, (split?.beganAtUnixMs ?? -1) + 1)
@@ -64,19 +64,19 @@ extension MemberList {
             firstEpochAtRisk: min(firstEpochAtRisk, open?.firstEpochAtRisk ?? firstEpochAtRisk), beganAtUnixMs: beganAtUnixMs,
             excluded: Set(members.map(\.id)).union(split?.excluded ?? []).subtracting([promoted.node]))
         next.isFinal = isFinal
-        let stamp = ConfigurationStamp(epoch: promoted.epoch, version: configuration.stamp.version + 1)
+        let stamp = MemberSetStamp(epoch: promoted.epoch, version: memberSet.stamp.version + 1)
         return MemberList(
-            Configuration(stamp: stamp, members: members, policy: configuration.policy), removed: removedMembers, isForced: members.count > 1,
+            MemberSet(stamp: stamp, members: members, policy: memberSet.policy), removed: removedMembers, isForced: members.count > 1,
             split: next)
     }
 
-    /// Returns the list with a `Split` if release 0.2.0 forced it and has left learners, which may have a master of their own.
+    /// Returns the list with a `Split` if it was stored by release 0.2.0, which forced it and left learners, which may have a master of their own.
     package func addingMissingSplit(master: NodeID, nowUnixMs: Int) -> MemberList? {
-        let learners: [NodeID] = configuration.members.filter { $0.kind == .learner }.map(\.id)
-        guard isFromForcedPromotion, split == nil, !learners.isEmpty, let id = WriterID(epoch: configuration.stamp.epoch, node: master) else {
+        let learners: [NodeID] = memberSet.members.filter { $0.kind == .learner }.map(\.id)
+        guard isFromForcedPromotion, split == nil, !learners.isEmpty, let id = WriterID(epoch: memberSet.stamp.epoch, node: master) else {
             return nil
         }
         let added = Split(id: id, firstEpoch: .first, firstEpochAtRisk: .first, beganAtUnixMs: max(0, nowUnixMs), excluded: Set(learners))
-        return MemberList(configuration, removed: removedMembers, isForced: true, split: added)
+        return MemberList(memberSet, removed: removedMembers, isForced: true, split: added)
     }
 }

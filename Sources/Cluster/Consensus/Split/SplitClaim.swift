@@ -1,7 +1,7 @@
 package import ClusterModel
 
 /// The facts with which the master of a forced side asks an excluded node to join it.
-package struct SplitClaim: Equatable, Sendable {
+package struct SplitClaim: Equatable, Codable, Sendable {
     package let epoch: Epoch
     /// The time since the forced promotion. Nil if the clock has been set back.
     package let ageMs: Int?
@@ -24,7 +24,7 @@ package struct SplitClaim: Equatable, Sendable {
 }
 
 /// An excluded node's answer to a `SplitClaim`.
-package enum SplitVerdict: String, Sendable {
+package enum SplitVerdict: String, Codable, Sendable {
     /// The node joins the forced side.
     case join
     /// The node joins once the forced master leads an epoch after the node's own.

@@ -28,7 +28,6 @@ package struct SplitSide: Sendable {
     /// Whether a list from another node may replace this node's, provided that it is newer.
     package func mayInstall(_ list: MemberList, isFromMaster: Bool) -> Bool {
         guard !isOutside(list) else { return false }
-        // A master of release 0.2.0 drops the record from the lists that it makes.
         return split == nil || list.split?.id == split?.id || isFromMaster
     }
 }

@@ -1,7 +1,7 @@
 /// A node's settings, and how they relate to the cluster's configuration.
-package struct ConfigReport: Equatable, Sendable {
-    package struct Setting: Equatable, Sendable {
-        package enum State: String, Sendable {
+package struct ConfigReport: Equatable, Codable, Sendable {
+    package struct Setting: Equatable, Codable, Sendable {
+        package enum State: String, Codable, Sendable {
             case applied
             /// The node has another value from its next start on. In the reply to a check, a reload may be enough.
             case pending
@@ -31,14 +31,14 @@ package struct ConfigReport: Equatable, Sendable {
         }
     }
 
-    /// The latest version in the node's copy of the cluster's configuration.
-    package let version: Int
+    /// The number of the latest change in the node's copy of the cluster's configuration.
+    package let revision: Int
     package let settings: [Setting]
     /// The reason why the node's last reload was refused.
     package let reloadError: String?
 
-    package init(version: Int, settings: [Setting], reloadError: String?) {
-        self.version = version
+    package init(revision: Int, settings: [Setting], reloadError: String?) {
+        self.revision = revision
         self.settings = settings
         self.reloadError = reloadError
     }
@@ -47,22 +47,4 @@ package struct ConfigReport: Equatable, Sendable {
 
     package func keys(in state: Setting.State) -> [String] { settings.filter { $0.state == state }.map(\.key) }
 
-    /// The row without a key has the version as its value, and the error of a reload as its reason.
-    package var table: AdminTable {
-        AdminTable(
-            ["key", "value", "next", "origin", "cluster", "state", "reason", "proven"],
-            [[nil, "\(version)", nil, nil, nil, nil, reloadError, nil]]
-                + settings.map { [$0.key, $0.value, $0.nextValue, $0.origin, $0.clusterValue, $0.state.rawValue, $0.reason, $0.provenValue] })
-    }
-
-    package init?(rows: [[String?]]) {
-        guard let head = rows.first, rows.allSatisfy({ $0.count >= 8 }), let version = head[1].flatMap({ Int($0) }) else { return nil }
-        let settings: [Setting] = rows.dropFirst().map { row in
-            var setting: Setting = Setting(row[0] ?? "", origin: row[3] ?? "")
-            (setting.value, setting.nextValue, setting.clusterValue) = (row[1], row[2], row[4])
-            (setting.state, setting.reason, setting.provenValue) = (row[5].flatMap(Setting.State.init) ?? .applied, row[6], row[7])
-            return setting
-        }
-        self.init(version: version, settings: settings, reloadError: head[6])
-    }
 }

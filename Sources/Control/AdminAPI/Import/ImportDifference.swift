@@ -1,5 +1,5 @@
 /// Something in which the cluster is not its source.
-package struct ImportDifference: Equatable, Sendable {
+package struct ImportDifference: Equatable, Codable, Sendable {
     /// The object and its aspect, with colons between the parts, as in `shop.orders:column:total`.
     package let name: String
     package let source: String

@@ -1,7 +1,7 @@
 /// Something that would hinder an import, with its fix.
-package struct ImportFinding: Equatable, Sendable {
+package struct ImportFinding: Equatable, Codable, Sendable {
     /// An obstacle prevents the import. A warning does not.
-    package enum Severity: String, Sendable { case obstacle, warning }
+    package enum Severity: String, Codable, Sendable { case obstacle, warning }
 
     package static let columns: [String] = ["severity", "check", "message", "fix"]
 

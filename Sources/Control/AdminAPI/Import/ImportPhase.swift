@@ -1,5 +1,5 @@
 /// The stage of an import. The names are stored in `ddbnode.import`.
-package enum ImportPhase: String, Sendable {
+package enum ImportPhase: String, Codable, Sendable {
     case none, copying, following
     /// The copy of a source that cannot be followed is complete.
     case copied

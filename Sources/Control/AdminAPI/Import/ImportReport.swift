@@ -1,7 +1,7 @@
 /// The state of an import, as `.import status` shows it.
-package struct ImportReport: Equatable, Sendable {
+package struct ImportReport: Equatable, Codable, Sendable {
     /// The reason why the import does not advance now.
-    package struct Problem: Equatable, Sendable {
+    package struct Problem: Equatable, Codable, Sendable {
         package let message: String
         /// Whether the problem may pass without an operator.
         package let isTransient: Bool
@@ -11,8 +11,6 @@ package struct ImportReport: Equatable, Sendable {
             self.isTransient = isTransient
         }
     }
-
-    private static let differenceNames: [String] = ["difference", "difference_source", "difference_cluster"]
 
     package var phase: ImportPhase = .none
     /// The form is `user@host:port`.
@@ -45,32 +43,6 @@ package struct ImportReport: Equatable, Sendable {
 
     package init() {}
 
-    /// Unknown names are ignored.
-    package init(rows: [[String]]) {
-        let fields: [String: String] = CommandMessage.fields(in: rows)
-        func number(_ name: String) -> Int? { fields[name].flatMap { Int($0) } }
-        phase = fields["phase"].flatMap(ImportPhase.init) ?? .none
-        source = fields["source"]
-        position = fields["position"]
-        step = fields["step"]
-        copiedBytes = number("copied_bytes")
-        totalBytes = number("total_bytes")
-        secondsLeft = number("seconds_left")
-        lagMs = number("lag_ms")
-        cutoverMs = number("cutover_ms")
-        isReverse = fields["reverse"] != nil
-        hasSourceWrites = fields["source_writes"] != nil
-        problem = fields["error"].map { Problem($0, isTransient: fields["error_is_transient"] != "false") }
-        lastError = fields["last_error"]
-        request = fields["request"]
-        isCopyIncomplete = fields["copy_incomplete"] != nil
-        comparison = fields["comparison"]
-        func values(_ name: String) -> [String] { rows.filter { $0.count == 2 && $0[0] == name }.map { $0[1] } }
-        notes = values("note")
-        let sides = zip(values(Self.differenceNames[1]), values(Self.differenceNames[2]))
-        differences = zip(values(Self.differenceNames[0]), sides).map { ImportDifference($0, source: $1.0, cluster: $1.1) }
-    }
-
     /// The names and values of everything that is set, except for the notes and the differences.
     package var fields: [(name: String, value: String)] {
         let all: KeyValuePairs<String, String?> = [
@@ -84,8 +56,4 @@ package struct ImportReport: Equatable, Sendable {
         return all.compactMap { name, value in value.map { (name, $0) } }
     }
 
-    package var rows: [[String]] {
-        let listed: [[String]] = differences.flatMap { zip(Self.differenceNames, $0.row).map { [$0, $1] } }
-        return fields.map { [$0.name, $0.value] } + notes.map { ["note", $0] } + listed
-    }
 }

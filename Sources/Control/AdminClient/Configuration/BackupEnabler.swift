@@ -2,6 +2,7 @@ import AdminAPI
 import Console
 import Digests
 import Glibc
+import JSONCoding
 package import NodeConfig
 import SystemIO
 import Telemetry
@@ -31,16 +32,16 @@ package struct BackupEnabler {
         if let path = wanted.keyFile, location.hasPrefix("/"), FileTree.isPath(path, inside: location) {
             throw CommandFailure("the key would be in the repository that it protects; choose another file", .usage)
         }
-        let writer: ConfigWriter = try ConfigWriter(client)
-        try writer.cluster.requireAllNodes { !$0.isWitness }
-        guard let master = writer.cluster.master?.id else { throw CommandFailure("the cluster has no master now", .unavailable) }
-        let isInUse: Bool = writer.reports[master]?[ClusterKeys.repository]?.value == location
+        let session: ConfigSession = try ConfigSession(client)
+        try session.cluster.requireAllNodes { !$0.isWitness }
+        guard let master = session.cluster.master?.id else { throw CommandFailure("the cluster has no master now", .unavailable) }
+        let isInUse: Bool = session.reports[master]?[ClusterKeys.repository]?.value == location
         let (key, isNew): ([UInt8]?, Bool) = try chooseKey(of: master, isInUse: isInUse)
         var former: [String: String] = [:]
-        for key in ClusterKeys.backupAccess { former[key] = writer.reports[master]?[key]?.clusterValue }
+        for key in ClusterKeys.backupAccess { former[key] = session.reports[master]?[key]?.clusterValue }
         let access: [String: String?] = RepositoryAccess.changes(given: try entries(key: key), former: former)
-        let changes: String = try writer.stamped(access)
-        let nodes: [Int] = writer.cluster.members.filter { !$0.isWitness }.map(\.id)
+        let changes: ConfigChange = ConfigChange(access, isBackupAccess: true)
+        let nodes: [Int] = session.cluster.members.filter { !$0.isWitness }.map(\.id)
         do throws(CommandFailure) { try prove(changes, on: nodes) } catch {
             let kept: [String] = former.keys.filter { access[$0] == nil }.sorted()
             let advice: String =
@@ -49,7 +50,7 @@ package struct BackupEnabler {
         }
         terminal.say("The test of \(location) has passed on \(nodeList(nodes)).")
         if isNew, let key, let path = wanted.keyFile { try createSecretFile(path, key) }
-        let keyPath: String? = try writer.store(.setBackup(changes: changes), terminal)[master]?["backup.keyFile"]?.value
+        let keyPath: String? = try session.apply(changes)[master]?["backup.keyFile"]?.value
         let copy: String? = key == nil ? nil : wanted.keyFile ?? keyPath.map { "\($0) on node \(master)" }
         terminal.say(
             copy.map { "Every node has the key. Keep a copy of \($0) outside the cluster: nothing can be restored without it." }
@@ -68,7 +69,7 @@ package struct BackupEnabler {
     /// - Returns: the key, and whether `--key-file` has yet to be written.
     private func chooseKey(of master: Int, isInUse: Bool) throws(CommandFailure) -> ([UInt8]?, Bool) {
         if let path = wanted.keyFile, FileIO.exists(path) { return (try read(path), false) }
-        let existing: [UInt8]? = try client.run(ConfigRequest.backupKey.command, on: master)["key"].flatMap { Digests.decodedBase64($0) }
+        let existing: [UInt8]? = try client.send(.config(.backupKey), to: master)["key"].flatMap { Digests.decodedBase64($0) }
         guard existing == nil, !isInUse else { return (existing, true) }
         return (try randomSecret() + [0x0A], true)
     }
@@ -94,11 +95,11 @@ package struct BackupEnabler {
         return bytes
     }
 
-    private func prove(_ changes: String, on nodes: [Int]) throws(CommandFailure) {
+    private func prove(_ changes: ConfigChange, on nodes: [Int]) throws(CommandFailure) {
         let token: UInt64 = .random(in: 0 ... .max)
         func send(_ step: RepositoryProbe.Step, to node: Int) throws(CommandFailure) -> String? {
             let probe: RepositoryProbe = RepositoryProbe(step, token: token, nodes: nodes)
-            return try client.run(ConfigRequest.probeBackup(changes: changes, probe).command, on: node)["key"]
+            return try client.send(.config(.probeBackup(changes, probe: probe)), to: node)["key"]
         }
         var keys: [Int: String] = [:]
         defer { for node in keys.keys { _ = try? send(.remove, to: node) } }

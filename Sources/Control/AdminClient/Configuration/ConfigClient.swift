@@ -1,5 +1,6 @@
 import AdminAPI
 import ClusterModel
+import JSONCoding
 import Maintenance
 import NodeConfig
 import Telemetry
@@ -15,24 +16,28 @@ package struct ConfigClient {
         "failover.electionTimeoutMs": "Nodes that differ in this key can cause elections, so restart them now.",
     ]
 
+    private let client: ClusterClient
     private let terminal: Terminal
-    private let writer: ConfigWriter
+    private let session: ConfigSession
 
     package init(_ client: ClusterClient, _ terminal: Terminal) throws(CommandFailure) {
-        self.terminal = terminal
-        writer = try ConfigWriter(client)
+        (self.client, self.terminal) = (client, terminal)
+        session = try ConfigSession(client)
     }
 
-    /// The settings of the node with the latest copy.
-    private var newest: [ConfigReport.Setting] {
-        writer.reports.max { ($0.value.version, $1.key) < ($1.value.version, $0.key) }?.value.settings ?? []
+    /// The settings of the master, or else of the node with the latest copy.
+    private var newest: [ConfigReport.Setting] { session.reports[newestNode]?.settings ?? [] }
+
+    private var newestNode: Int {
+        session.cluster.master?.id ?? session.reports.max { ($0.value.revision, $1.key) < ($1.value.revision, $0.key) }?.key
+            ?? session.cluster.reportedBy
     }
 
     /// A witness counts only for the keys that it has a state about, because it uses few of them.
     private func rows(of key: String, in reports: [Int: ConfigReport]) -> [Row] {
         reports.sorted { $0.key < $1.key }.compactMap { id, report in
             let setting: ConfigReport.Setting = report[key] ?? ConfigReport.Setting(key, origin: "built-in")
-            return writer.cluster.member(id)?.isWitness == true && setting.state == .applied ? nil : (id, setting)
+            return session.cluster.member(id)?.isWitness == true && setting.state == .applied ? nil : (id, setting)
         }
     }
 
@@ -40,30 +45,60 @@ package struct ConfigClient {
 
     /// Lists the cluster's values, or only the server options among them.
     package func list(onlyOptions: Bool) {
-        let values: [(String, String)] = newest.compactMap { setting in setting.clusterValue.map { (setting.key, $0) } }.filter {
-            !onlyOptions || ClusterKeys.option(in: $0.0) != nil
-        }
+        let found: [ConfigReport.Setting] = newest.filter { $0.clusterValue != nil && (!onlyOptions || ClusterKeys.option(in: $0.key) != nil) }
+        let source: (ConfigReport.Setting) -> String = { $0.isFromSetGlobal ? "SET GLOBAL" : "config set" }
         let lines: [String] =
-            values.isEmpty
+            found.isEmpty
             ? ["The cluster has no \(onlyOptions ? "server options" : "values") of its own. ddbnode config set adds one."]
-            : StatusScreen.table(["KEY", "VALUE"], values.map { [$0, $1] })
-        terminal.result(lines, json: .object([("configuration", .object(values.map { ($0, JSONValueTree(inferredFrom: $1)) }))]))
+            : StatusScreen.table(["KEY", "VALUE", "FROM"], found.map { [$0.key, $0.clusterValue, source($0)] })
+        terminal.result(
+            lines,
+            json: .object([
+                ("configuration", .object(found.map { ($0.key, JSON(inferredFrom: $0.clusterValue)) })),
+                ("sources", .object(found.map { ($0.key, .text(source($0))) })),
+            ]))
     }
 
-    /// Prints the cluster's value, else the one that all nodes have, else that of each node.
+    /// Lists the latest changes of all keys, or of one.
+    package func history(of key: String?, limit: Int) throws(CommandFailure) {
+        guard session.cluster.member(newestNode)?.features.contains(.orderedConfiguration) == true,
+            case .history(let all) = try client.send(.config(.history), to: newestNode)
+        else { throw CommandFailure("release 0.3.0 keeps no history of the configuration; finish the upgrade first") }
+        let changes: [ClusterConfiguration.Change] = all.filter { $0.key == key ?? $0.key }.suffix(limit)
+        let rows: [[String?]] = changes.map { [$0.time.text, $0.key, $0.value, $0.formerValue, $0.command, $0.author] }
+        let names: [String] = ["time", "key", "value", "former_value", "command", "by"]
+        terminal.result(
+            rows.isEmpty ? ["No change is on record."] : StatusScreen.table(["TIME", "KEY", "VALUE", "FORMER", "COMMAND", "BY"], rows),
+            json: .object([
+                ("changes", .list(rows.map { .object(zip(names, $0).map { ($0, $0.hasSuffix("value") ? JSON(inferredFrom: $1) : .text($1)) }) }))
+            ]))
+    }
+
+    /// Prints the cluster's value, else the one that all nodes have, else that of each node. Only a value goes to standard output, for scripts.
     package func show(_ key: String) {
-        let found: [Row] = rows(of: key, in: writer.reports)
+        let found: [Row] = rows(of: key, in: session.reports)
         let clusterValue: String? = newest.first { $0.key == key }?.clusterValue
         let isCommon: Bool = Set(found.map(\.setting.value)).count == 1
-        let value: String? = clusterValue ?? (isCommon ? found.first?.setting.value : nil)
+        let isUnset: Bool = clusterValue == nil && isCommon && found.first?.setting.value == nil
+        let variable: String? =
+            isUnset ? ClusterKeys.option(in: key).flatMap { try? client.send(.config(.variable(name: $0)), to: newestNode)[$0] } : nil
+        let value: String? = clusterValue ?? (isCommon ? found.first?.setting.value : nil) ?? variable
+        let origin: String =
+            clusterValue == nil
+            ? found.first?.setting.origin ?? ""
+            : (newest.first { $0.key == key }?.isFromSetGlobal == true ? SettingOrigin.setGlobal : .cluster).rawValue
         let unset: [String] = isCommon ? ["No node sets \(key), so MariaDB's default applies."] : table(found)
         terminal.result(
             value.map { [$0] } ?? unset,
             json: .object([
-                ("key", .text(key)), ("value", JSONValueTree(inferredFrom: value)), ("cluster_value", JSONValueTree(inferredFrom: clusterValue)),
-                ("nodes", .list(found.map(json))),
+                ("key", .text(key)), ("value", JSON(inferredFrom: value)), ("cluster_value", JSON(inferredFrom: clusterValue)),
+                ("origin", .text(value == nil ? nil : origin)), ("nodes", .list(found.map(json))),
             ]))
         guard value != nil else { return }
+        terminal.note(
+            variable != nil
+                ? "No option sets it. This is the value in the master's database."
+                : Self.place(origin).map { "It comes from \($0)." } ?? "It is the built-in default.")
         for (node, setting) in found where setting.state != .applied {
             terminal.warn("node \(node) runs with \(setting.value ?? "the default"): \(remark(setting))")
         }
@@ -71,15 +106,15 @@ package struct ConfigClient {
 
     /// Returns the exit code.
     package func diff() -> Int32 {
-        let keys: Set<String> = Set(writer.reports.values.flatMap { $0.settings.map(\.key) })
+        let keys: Set<String> = Set(session.reports.values.flatMap { $0.settings.map(\.key) })
         let found: [Row] = keys.sorted().flatMap { key -> [Row] in
-            let all: [Row] = rows(of: key, in: writer.reports)
+            let all: [Row] = rows(of: key, in: session.reports)
             let isShared: Bool = ClusterKeys.isSettable(key) || NodeSettings.sharedKeys.contains(key) && !ClusterKeys.isFile(key)
             let differs: Bool = isShared && Set(all.map { [$0.setting.value, $0.setting.clusterValue] }).count > 1
             return differs ? all : all.filter { $0.setting.state != .applied }
         }
-        let refused: [(Int, String)] = writer.reports.sorted { $0.key < $1.key }.compactMap { id, report in report.reloadError.map { (id, $0) } }
-        let unasked: [Int] = writer.cluster.members.map(\.id).filter { writer.reports[$0] == nil }
+        let refused: [(Int, String)] = session.reports.sorted { $0.key < $1.key }.compactMap { id, report in report.reloadError.map { (id, $0) } }
+        let unasked: [Int] = session.cluster.members.map(\.id).filter { session.reports[$0] == nil }
         let notes: [String] =
             refused.flatMap { ["The last reload of node \($0) was refused:"] + $1.split(separator: "\n").map { "  " + $0 } }
             + (unasked.isEmpty ? [] : ["The configuration of \(nodeList(unasked)) could not be read."])
@@ -117,14 +152,15 @@ package struct ConfigClient {
         case .file: "its own file"
         case .environment: "its environment"
         case .flag: "its command line"
+        case .setGlobal: "SET GLOBAL"
         }
     }
 
-    private func json(_ row: Row) -> JSONValueTree {
+    private func json(_ row: Row) -> JSON {
         .object([
-            ("key", .text(row.setting.key)), ("node", .number(row.node)), ("value", JSONValueTree(inferredFrom: row.setting.value)),
-            ("next_value", JSONValueTree(inferredFrom: row.setting.nextValue)),
-            ("cluster_value", JSONValueTree(inferredFrom: row.setting.clusterValue)), ("origin", .text(row.setting.origin)),
+            ("key", .text(row.setting.key)), ("node", .number(row.node)), ("value", JSON(inferredFrom: row.setting.value)),
+            ("next_value", JSON(inferredFrom: row.setting.nextValue)),
+            ("cluster_value", JSON(inferredFrom: row.setting.clusterValue)), ("origin", .text(row.setting.origin)),
             ("state", .text(row.setting.state.rawValue)), ("reason", .text(row.setting.reason)),
         ])
     }
@@ -132,8 +168,9 @@ package struct ConfigClient {
     // MARK: Changing
 
     /// - Parameter changes: nil removes the cluster's value.
-    package func change(_ changes: [String: String?]) throws(CommandFailure) {
-        let reports: [Int: ConfigReport] = try writer.apply(changes, terminal)
+    package func change(_ changes: [String: String?], isForced: Bool) throws(CommandFailure) {
+        let reports: [Int: ConfigReport] = try session.apply(ConfigChange(changes, isForced: isForced))
+        let absent: [Int] = session.cluster.members.map(\.id).filter { reports[$0] == nil }
         var lines: [String] = []
         var pending: Set<Int> = []
         var all: [Row] = []
@@ -141,9 +178,12 @@ package struct ConfigClient {
             let found: [Row] = rows(of: key, in: reports)
             all += found
             lines.append(value.map { "The cluster's \(key) is \($0)." } ?? "The cluster has no value for \(key).")
-            let applied: [Int] = found.filter { $0.setting.state == .applied }.map(\.node)
+            let applied: [Int] = found.filter { $0.setting.state == .applied && !$0.setting.isFromSetGlobal }.map(\.node)
             if !applied.isEmpty { lines.append("That is in effect on \(nodeList(applied)).") }
-            for (node, setting) in found where value == nil && setting.state == .applied {
+            for (node, setting) in found where setting.isFromSetGlobal {
+                lines.append("Node \(node) still has \(setting.value ?? "-") from SET GLOBAL, until the master's commit of this change reaches it.")
+            }
+            for (node, setting) in found where value == nil && setting.state == .applied && !setting.isFromSetGlobal {
                 guard let place = Self.place(setting.origin), let own = setting.value else { continue }
                 lines.append("Node \(node) has \(own) from \(place).")
             }
@@ -157,19 +197,19 @@ package struct ConfigClient {
         }
         if !pending.isEmpty { lines.append("A restart is needed on \(nodeList(Array(pending))); run ddbnode restart --rolling.") }
         lines += changes.keys.sorted().compactMap { Self.cautions[$0] }
-        if !writer.absentNodes.isEmpty { lines.append("The change reaches \(nodeList(writer.absentNodes)) at the next contact with the master.") }
-        let voters: Int = writer.cluster.members.count { $0.votes && !$0.isWitness && $0.state != nil }
+        if !absent.isEmpty { lines.append("The change reaches \(nodeList(absent)) at the next contact with the master.") }
+        let voters: Int = session.cluster.members.count { $0.votes && !$0.isWitness && $0.state != nil }
         if case .slaves(let count)? = (changes["replication.acks"] ?? nil).flatMap({ CommitAcks(word: $0) }), count >= voters {
             terminal.warn("writes stop until \(count) slaves that vote are back; lower replication.acks to let them continue")
         }
-        if let site = changes[ClusterKeys.preferredSite] ?? nil, !writer.cluster.siteNames.contains(site) {
-            terminal.warn("no node is in site \(site); the sites are \(writer.cluster.siteNames.joined(separator: ", "))")
+        if let site = changes[ClusterKeys.preferredSite] ?? nil, !session.cluster.siteNames.contains(site) {
+            terminal.warn("no node is in site \(site); the sites are \(session.cluster.siteNames.joined(separator: ", "))")
         }
         terminal.result(
             lines,
             json: .object([
                 ("nodes", .list(all.map(json))), ("need_restart", .list(pending.sorted().map { .number($0) })),
-                ("unanswered", .list(writer.absentNodes.map { .number($0) })),
+                ("unanswered", .list(absent.map { .number($0) })),
             ]))
     }
 }

@@ -2,6 +2,7 @@ import AdminAPI
 import Console
 import Digests
 import Glibc
+import JSONCoding
 import NodeConfig
 import SystemIO
 import Telemetry
@@ -33,10 +34,10 @@ package struct Rotation {
         let cluster: ClusterOverview = try begin("Connected gateways get new keys. A gateway that is down now will have to join again.")
         let secret: String = Digests.base64(try newSecret(file: path))
         let ids: [Int] = cluster.members.map(\.id)
-        func run(_ action: RotationAction) throws(CommandFailure) -> [Int: CommandConnection.Reply] {
-            var replies: [Int: CommandConnection.Reply] = [:]
+        func run(_ action: RotationAction) throws(CommandFailure) -> [Int: AdminReply] {
+            var replies: [Int: AdminReply] = [:]
             for id in ids {
-                do throws(CommandFailure) { replies[id] = try client.run(action.command(encodedSecret: secret), on: id) } catch {
+                do throws(CommandFailure) { replies[id] = try client.send(.rotate(action, secret: secret), to: id) } catch {
                     throw CommandFailure(
                         "node \(id): \(error.message)\nThe cluster works, and the former secret may still be valid. "
                             + "Correct the cause, and run the command again.", error.code)
@@ -88,10 +89,10 @@ package struct Rotation {
 
     package func rotateCertificates() throws(CommandFailure) {
         let cluster: ClusterOverview = try begin("Clients that verify a node's self-signed certificate from a file will need the new one.")
-        var results: [JSONValueTree] = []
+        var results: [JSON] = []
         for node in cluster.members {
-            let reply: CommandConnection.Reply
-            do throws(CommandFailure) { reply = try client.run(.rotate(.certificate, message: ""), on: node.id) } catch {
+            let reply: AdminReply
+            do throws(CommandFailure) { reply = try client.send(.rotate(.certificate, secret: nil), to: node.id) } catch {
                 throw CommandFailure("node \(node.id) keeps its certificate, as do those after it: \(error.message)")
             }
             let (file, days): (String, String) = (reply["file"] ?? "-", reply["days_left"] ?? "-")
@@ -100,7 +101,7 @@ package struct Rotation {
             case "reloaded": terminal.say("Node \(node.id) has read your \(file) again, which expires in \(days) days.")
             default: terminal.say("Node \(node.id) offers no TLS to clients.")
             }
-            let fields: [(String, JSONValueTree)] = ["certificate", "file", "days_left"].map { ($0, JSONValueTree(inferredFrom: reply[$0])) }
+            let fields: [(String, JSON)] = ["certificate", "file", "days_left"].map { ($0, JSON(inferredFrom: reply[$0])) }
             results.append(.object([("id", .number(node.id))] + fields))
         }
         terminal.result(["Done. Open connections are not affected."], json: .object([("nodes", .list(results))]))

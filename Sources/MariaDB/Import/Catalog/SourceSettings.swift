@@ -7,7 +7,7 @@ import SystemIO
 
 /// The source's settings that affect applications, beside those that a new session gets on the cluster.
 struct SourceSettings {
-    /// These variables become cluster settings if the source's values differ.
+    /// The cluster stores these variables if the source's values differ.
     static let copiedVariables: [String] = [
         "sql_mode", "time_zone", "character_set_server", "collation_server", "tx_isolation", "lc_time_names", "group_concat_max_len",
         "explicit_defaults_for_timestamp", "innodb_lock_wait_timeout", "lock_wait_timeout", "max_sp_recursion_depth", "max_heap_table_size",
@@ -97,21 +97,21 @@ struct SourceSettings {
         return nil
     }
 
-    /// Makes cluster settings of the values that differ, and waits until new sessions get them. Returns notes.
+    /// Stores the values that differ for the cluster, and waits until new sessions get them. Returns notes.
     func copy(_ record: ImportRecord) throws(OperationFailure) -> [String] {
         let ours: [String: String] = try differing()
         var copied: [String] = []
         // A character set resets the collation.
         for name in Self.copiedVariables where ours[name] != nil || name == "collation_server" && copied.contains("character_set_server") {
             guard try obstacle(toCopying: name, existing: record.list(.existing)) == nil else { continue }
-            for sql in StoredSettings.storingSQL(name: name, value: values[name] ?? "") { try record.connection.run(sql) }
+            for sql in StoredGlobals.storingSQL(name: name, value: values[name] ?? "") { try record.connection.run(sql) }
             copied.append(name)
         }
         let deadlineMs: UInt64 = MonotonicClock.nowMs() + Self.effectTimeoutMs
         while !copied.isEmpty, MonotonicClock.nowMs() < deadlineMs, try differing().keys.contains(where: copied.contains) {
             SystemThread.pause(milliseconds: 50)
         }
-        return copied.map { "The source's \($0) (\(values[$0] ?? "")) became a cluster setting." }
+        return copied.map { "The source's \($0) (\(values[$0] ?? "")) was set for the cluster." }
     }
 }
 

@@ -1,5 +1,6 @@
 import AdminAPI
 import BlockingClient
+import Release030Commands
 import SystemIO
 
 /// Compares the source with the cluster at one binlog position, while both sides continue.

@@ -41,7 +41,7 @@ struct Cutover {
         let variables = try source.variables()
         let runsEvents = variables["event_scheduler"] == "ON"
         let restore = (replication?.undoSQL(variables) ?? []) + Self.undoSQL(variables)
-        if runsEvents { try record.connection.run(StoredSettings.createTableSQL) }
+        if runsEvents { try record.connection.run(StoredGlobals.createTableSQL) }
         try replication?.createAccount()
         if source.isMariaDB { try handOverRoles(source) }
         var notes: [String] = [Self.persistenceNote(reverse: options.reverse)] + (replication?.notes ?? [])
@@ -64,7 +64,7 @@ struct Cutover {
             "The difference \($0.name) was accepted: the source has \($0.source), and the cluster has \($0.cluster)."
         }
         try record.connection.run("START TRANSACTION")
-        if runsEvents { try record.connection.run(StoredSettings.replacingSQL(name: "event_scheduler", value: "ON")) }
+        if runsEvents { try record.connection.run(StoredGlobals.replacingSQL(name: "event_scheduler", value: "ON")) }
         try record.commit([
             .phase: ImportPhase.cutOver.rawValue, .reverse: options.reverse ? "true" : "", .sourceState: state, .error: "",
             .cutoverMs: "\(Int(start.duration(to: .now) / .milliseconds(1)))", .notes: ImportRecord.encode(record.list(.notes) + notes.prefix(200)),

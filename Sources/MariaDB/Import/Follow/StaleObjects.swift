@@ -1,6 +1,7 @@
 import AdminAPI
 import BlockingClient
 import ClusterModel
+import Release030Commands
 import StatementGate
 
 /// The objects that must be copied again. Until then, the cluster lacks these tables, and the follower skips their

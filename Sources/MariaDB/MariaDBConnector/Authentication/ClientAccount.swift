@@ -33,7 +33,11 @@ enum ClientAccount {
         done: @escaping (Result<DatabaseError?, DatabaseError>) -> Void
     ) {
         var currentUser = Result<String?, DatabaseError>.success(nil)
-        connection.query("SELECT CURRENT_USER()") { currentUser = $0.map(\.firstField) }
+        var sessionsMax: Int = 0
+        connection.query("SELECT CURRENT_USER(), @@max_user_connections AS most LIMIT 1") { result in
+            currentUser = result.map(\.firstField)
+            sessionsMax = (try? result.get())?["most"].flatMap { Int($0) } ?? 0
+        }
         connection.query("SHOW CREATE USER") { result in
             switch result {
             case .failure(let error) where error.number == mustChangePasswordCode && isVerifiedByNode(connection.target.account):
@@ -51,13 +55,32 @@ enum ClientAccount {
                 }
                 // With skip_name_resolve, the server treats every client on its Unix socket as localhost.
                 if connection.target.account.clientHost != nil, user.hasSuffix("@localhost") { return done(.failure(localOnlyError)) }
-                connection.login.requiresOnlyPassword = requiresOnlyPassword(definition)
+                connection.login.requiresOnlyPassword = requiresOnlyPassword(definition) && sessionsMax <= 0
                 if let hash = connection.login.recoverPasswordHash(by: definition) {
                     connection.target.account = connection.target.account.with(passwordHash: hash)
                 }
                 connection.login.verifiedCredential = NativePassword.publicKey(in: definition, plugin: connection.login.relayedExchange?.plugin)
-                runPrivilegeCheck(question, connection, done)
+                guard sessionsMax > 0 else { return runPrivilegeCheck(question, connection, done) }
+                recordLimit(
+                    ConnectionLimit(
+                        account: user, sessionsMax: sessionsMax, isAccountsOwn: definition.contains(#/\sMAX_USER_CONNECTIONS \d+[^']*$/#)),
+                    on: connection
+                ) {
+                    runPrivilegeCheck(question, connection, done)
+                }
             }
+        }
+    }
+
+    /// The server's limit does not hold for an administrator.
+    private static func recordLimit(_ limit: ConnectionLimit, on connection: MariaDBConnection, done: @escaping () -> Void) {
+        connection.query("SHOW GRANTS") { result in
+            let grants: [String] = (try? result.get())?.rows.compactMap { $0.first ?? nil } ?? []
+            let isExempt: Bool = grants.contains {
+                $0.contains(#/^GRANT ([A-Z_ ]+, )*(ALL PRIVILEGES|SUPER|CONNECTION ADMIN)(, [A-Z_ ]+)* ON \*\.\*\s/#)
+            }
+            connection.login.connectionLimit = limit.isAccountsOwn || !isExempt ? limit : nil
+            done()
         }
     }
 

@@ -106,6 +106,13 @@ package final class ConnectAttempt {
             connection.login.relayedExchange = relay == nil ? nil : packetLogin?.relayedExchange
             packetLogin = nil
             self.connection = connection
+            if target.keepsAccountLimits {
+                // Without such a limit there is no row, so FOUND_ROWS() stays 0.
+                connection.query("SELECT @@max_statement_time FROM DUAL WHERE @@max_statement_time <> @@GLOBAL.max_statement_time LIMIT 1") {
+                    [weak connection] in
+                    connection?.login.statementSecondsMax = (try? $0.get())?.firstField.flatMap(Double.init)
+                }
+            }
             runSetupStatements(connection, target.allSetupStatements)
         } catch {
             finish(.failure(.socketWatchFailed(error.description)))

@@ -6,6 +6,9 @@ package struct LoginFacts {
     var relayedExchange: RelayedExchange?
     /// Whether the account's password has expired and must be changed before any other statement.
     package internal(set) var isPasswordExpired: Bool = false
+    var connectionLimit: ConnectionLimit?
+    /// The account's `MAX_STATEMENT_TIME`, which a server applies only at a login.
+    var statementSecondsMax: Double?
     /// See `VerifiedLogin.requiresOnlyPassword`.
     var requiresOnlyPassword: Bool = false
     /// The account's stored `ed25519` or `parsec` credential. The client can derive the same value from its password,
@@ -27,5 +30,23 @@ package struct LoginFacts {
         guard let hash: [UInt8] = shown.clientResponse.isEmpty ? [] : candidates.first else { return nil }
         relayedExchange = nil
         return hash
+    }
+}
+
+/// An account's `MAX_USER_CONNECTIONS`, or the server's `max_user_connections`. Sessions share connections, so a node counts the sessions itself.
+package struct ConnectionLimit: Sendable {
+    /// The form is `user@host`.
+    package let account: String
+    package let sessionsMax: Int
+    let isAccountsOwn: Bool
+
+    /// The error of a server.
+    package var refusal: DatabaseError {
+        let user: Substring = account[..<(account.lastIndex(of: "@") ?? account.endIndex)]
+        let message: String =
+            isAccountsOwn
+            ? "User '\(user)' has exceeded the 'max_user_connections' resource (current value: \(sessionsMax))"
+            : "User \(user) already has more than 'max_user_connections' active connections"
+        return DatabaseError(number: isAccountsOwn ? 1226 : 1203, state: "42000", message: Array(message.utf8))
     }
 }

@@ -85,7 +85,7 @@ package final class MariaDBConnection: ChannelHandler {
         send(Command.reset, UnsafeRawBufferPointer(start: nil, count: 0), CollectedRows { if case .failure = $0 { first.call($0) } })
         // This query clears FOUND_ROWS(), which a reset leaves unchanged.
         query("SELECT 1 LIMIT 0") { if case .failure = $0 { first.call($0) } }
-        let setup = target.allSetupStatements
+        let setup = (login.statementSecondsMax.map { ["SET SESSION max_statement_time=\($0)"] } ?? []) + target.allSetupStatements
         for statement in setup.dropLast() { query(statement) { if case .failure = $0 { first.call($0) } } }
         query(setup.last ?? "DO 0") { first.call($0) }
     }

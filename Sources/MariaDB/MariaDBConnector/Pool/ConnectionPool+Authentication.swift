@@ -38,6 +38,19 @@ extension ConnectionPool {
         openForWaiters()
     }
 
+    /// Idle connections count toward an account's limit of connections, so they give way. A client answers only one round of challenges.
+    func connect(
+        to target: DatabaseTarget, relay: (any LoginRelay)? = nil, retriesLeft: Int = 5,
+        done: @escaping (Result<MariaDBConnection, DatabaseError>) -> Void
+    ) {
+        MariaDBConnection.open(loop, target, relay: relay) { [budget = clientBudget ?? budget, loop, weak self] result in
+            guard case .failure(let error) = result, error.isConnectionLimit else { return done(result) }
+            budget.requestIdleClose(of: target.account.user)
+            guard relay == nil, retriesLeft > 0 else { return done(result) }
+            loop.after(milliseconds: 20) { self?.connect(to: target, retriesLeft: retriesLeft - 1, done: done) }
+        }
+    }
+
     func authenticate(_ proof: PendingLogin, _ target: DatabaseTarget) {
         loop.cancel(proof.timer)
         var target = target
@@ -45,7 +58,7 @@ extension ConnectionPool {
         budget.adjustInUseCount(poolIndex, proof.account.withoutLoginOptions, 1)
         let age = privilegeGeneration
         // Capture self strongly: the check owns the connection until it has completed.
-        MariaDBConnection.open(loop, target, relay: proof.relay) { [self] result in
+        connect(to: target, relay: proof.relay) { [self] result in
             switch result {
             case .success(let connection):
                 connection.login.privilegeGeneration = age
@@ -62,7 +75,7 @@ extension ConnectionPool {
                         found.mapError { $0.isUnreachable ? .databaseDown($0) : .refused($0) }.map {
                             VerifiedLogin(
                                 account: connection.target.account, privilegeCheckError: $0, connection: kept,
-                                requiresOnlyPassword: connection.login.requiresOnlyPassword)
+                                requiresOnlyPassword: connection.login.requiresOnlyPassword, connectionLimit: connection.login.connectionLimit)
                         })
                 }
             case .failure(let error):

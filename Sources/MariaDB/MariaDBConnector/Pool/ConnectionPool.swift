@@ -29,6 +29,8 @@ package final class ConnectionPool {
     var privilegeGeneration: UInt64
     /// Called when privileges have changed. Connections that are currently shared must not run further statements.
     package var onPrivilegesChanged: (() -> Void)?
+    /// The budget of the clients' pools, if this is another one. Their idle connections count toward an account's limit too.
+    package var clientBudget: PoolBudget?
     /// Called when callers on any loop are waiting and no idle connection can be closed for them. Sessions should release the connections they can.
     package var onSlotShortage: (() -> Void)?
     /// The number of connections that callers hold, on all loops.
@@ -48,7 +50,11 @@ package final class ConnectionPool {
         privilegeGeneration = rights.value
         queryKiller = QueryKiller(loop)
         reconnectBackoff = ReconnectBackoff(loop)
-        poolIndex = self.budget.registerPool(look: loop.makeCallback { [weak self] in self?.wakeUp() })
+        poolIndex = self.budget.registerPool(
+            look: loop.makeCallback { [weak self] in
+                self?.closeIdleOfCrowdedUsers()
+                self?.wakeUp()
+            })
         scheduleIdleExpiry()
     }
 
@@ -335,7 +341,7 @@ package final class ConnectionPool {
         queue.recordConnectStarted(account)
         budget.adjustInUseCount(poolIndex, account.withoutLoginOptions, 1)
         let age = privilegeGeneration
-        MariaDBConnection.open(loop, target, for: self) { $0.handleConnectResult($1, account, age) }
+        connect(to: target) { [weak self] in self?.handleConnectResult($0, account, age) }
     }
 
     private func handleConnectResult(_ result: Result<MariaDBConnection, DatabaseError>, _ account: DatabaseAccount, _ age: UInt64) {
@@ -372,8 +378,13 @@ package final class ConnectionPool {
         for connection in idleConnections.extractAll(where: { idle, _ in account == nil || idle.target.account == account }) { close(connection) }
     }
 
+    private func closeIdleOfCrowdedUsers() {
+        guard case let users = budget.takeCrowdedUsers(poolIndex), !users.isEmpty else { return }
+        for connection in idleConnections.extractAll(where: { idle, _ in users.contains(idle.target.account.user) }) { close(connection) }
+    }
+
     private func scheduleIdleExpiry() {
-        loop.after(milliseconds: max(1000, limits.idleTimeoutMs / 4)) { [weak self] in
+        loop.after(milliseconds: max(250, limits.idleTimeoutMs / 4)) { [weak self] in
             guard let self, !self.isClosed else { return }
             let old = EventLoop.nowMs() - self.limits.idleTimeoutMs
             for connection in self.idleConnections.extractAll(where: { _, sinceMs in sinceMs < old }) { self.close(connection) }

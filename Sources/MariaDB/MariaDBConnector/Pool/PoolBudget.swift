@@ -11,6 +11,7 @@ package final class PoolBudget: Sendable {
         var wakeUpCallbacks: [LoopCallback] = []
         /// The pools that have a wake-up pending.
         var notifiedPools: Set<Int> = []
+        var crowdedUsers: [Int: Set<String>] = [:]
         var waiterCount = 0
         var laneCount = 0
         var overflowSlotsInUse = 0
@@ -60,6 +61,16 @@ package final class PoolBudget: Sendable {
             return state.allocator.registerPool()
         }
     }
+
+    /// Asks all pools to close their idle connections of a user whose connection limit is reached.
+    func requestIdleClose(of user: String) {
+        updateAndNotify { state in
+            for pool in state.wakeUpCallbacks.indices { state.crowdedUsers[pool, default: []].insert(user) }
+            return state.notify { _ in true }
+        }
+    }
+
+    func takeCrowdedUsers(_ pool: Int) -> Set<String> { state.withLock { $0.crowdedUsers.removeValue(forKey: pool) ?? [] } }
 
     func adjustWaiterCount(_ change: Int) { state.withLock { $0.waiterCount += change } }
 

@@ -22,6 +22,7 @@ package struct VerifiedLogin {
     package let connection: MariaDBConnection?
     /// Whether the password is the only condition for login: the account has no resource limit, expiry or certificate requirement.
     package let requiresOnlyPassword: Bool
+    package var connectionLimit: ConnectionLimit?
 }
 
 /// A caller that is waiting for a connection.

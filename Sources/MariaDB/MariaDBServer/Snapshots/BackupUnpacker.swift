@@ -22,7 +22,7 @@ package final class BackupUnpacker: @unchecked Sendable {
     private let log: ServerLog
     private let stream: PipeEnd
     private let extractor: ChildProcess
-    /// Streams of release 0.2.0 have not been filtered.
+    /// Base backups of release 0.2.0 have not been filtered.
     private var filter: HiddenDirectoryFilter = HiddenDirectoryFilter()
     /// The options of the encryption plugin, which `prepare` has found in the backup.
     package private(set) var storedOptions: [String: String] = [:]

@@ -14,6 +14,7 @@ import NodeCore
 import NodeLogging
 import PeerProtocol
 import PeerTransport
+import Release030Commands
 import SessionRuntime
 import Slave
 import Telemetry
@@ -26,15 +27,16 @@ import Telemetry
     private let changes: MasterChanges
     private let reporter: NodeReporter
     private let gateways: GatewayService
-    let configurationSync: ConfigurationSync
+    let follower: ConfigurationFollower
+    let leader: ConfigurationLeader
     /// The running verifications, by client number.
     private var verifications: [UInt64: VerifyRun] = [:]
 
     init(
         _ node: any NodeServices, _ database: DatabaseSupervisor, _ changes: MasterChanges, _ reporter: NodeReporter, _ gateways: GatewayService,
-        _ configurationSync: ConfigurationSync
+        _ follower: ConfigurationFollower, _ leader: ConfigurationLeader
     ) {
-        self.configurationSync = configurationSync
+        (self.follower, self.leader) = (follower, leader)
         self.node = node
         self.database = database
         self.changes = changes
@@ -61,7 +63,7 @@ import Telemetry
                         .table(AdminTable(["time", "event", "details"], AuditLog.shared.recentEvents.map { [$0.time, $0.name, $0.detailsJSON] }))))
             case .digests: node.monitor.digestsFetcher.get { done(.success(.table(AdminTable(["node"] + DigestTable.columnNames, $0)))) }
             case .sessions: node.monitor.sessionsFetcher.get { done(.success(.table(AdminTable(["node"] + SessionRow.columnNames, $0)))) }
-            case .settings: done(.success(.table(database.clusterSettings.table)))
+            case .settings: done(.success(.table(database.globals.table)))
             case .verify(let scope): try verify(scope, client: sender.number, done: done)
             case .overview:
                 node.monitor.clusterSummaryFetcher.get { done(.success(.table(AdminTable(["node", "name", "value"], $0.overview.rows)))) }
@@ -80,14 +82,9 @@ import Telemetry
             case .redeemToken(let request):
                 let master = reporter.isFirstStartPending ? nil : node.roles.masterAddress
                 done(.success(try tokens.redeem(request, master: master, databaseVersion: database.version)))
-            case .importing(let action, let message): try node.importKeeper.perform(action, message, done: done)
-            case .backup(let action, let message): done(.success(.table(try node.backup.perform(action, message))))
-            case .config(let action, let message):
-                guard let request = ConfigRequest(action, message: message) else { throw ReplyError(.badRequest, "the message is malformed") }
-                if request != .get { configurationSync.forbidRestart() }
-                try ConfigCommands(context: context, keeper: node.configuration, tester: node.repositoryTester).perform(request, done: done)
-            case .rotate(let action, let message):
-                done(.success(try CredentialRotation(context: context, keeper: node.configuration, gateways: gateways).perform(action, message)))
+            case .control(let request): try perform(request, for: sender, done: done)
+            case .released(let request, _):
+                try perform(request, for: sender) { done($0.map { if case .control(let reply) = $0 { .table(reply.releasedTable) } else { $0 } }) }
             case .relayed(let id, let command): relay.send(command, to: id, for: sender, done: done)
             case .remove(let id): try remove(id, done: done)
             case .setVote(let id, let votes):
@@ -104,8 +101,8 @@ import Telemetry
             case .resume: changes.failoverPause.setOnAllNodes(false, done: done)
             case .acknowledge:
                 node.monitor.queryAllMembers(.acknowledge) { answers in
-                    let cleared: [NodeID] = answers.filter { $0.rows?.isEmpty == false }.map(\.node)
-                    done(.success(.acknowledged(cleared, unanswered: answers.filter { $0.rows == nil }.map(\.node))))
+                    let cleared: [NodeID] = answers.filter { $0.reply?.rows?.isEmpty == false }.map(\.node)
+                    done(.success(.acknowledged(cleared, unanswered: answers.filter { $0.reply == nil }.map(\.node))))
                 }
             case .reload: done(.success(try process.reload()))
             case .restart:
@@ -117,6 +114,20 @@ import Telemetry
             }
         } catch {
             done(.failure(error))
+        }
+    }
+
+    private func perform(_ request: AdminRequest, for sender: AdminSender, done: @escaping Done) throws(ReplyError) {
+        switch request {
+        case .features: done(.success(.control(.features(Feature.all))))
+        case .importing(let request): try node.importKeeper.perform(request, done: done)
+        case .backup(let request): done(.success(.control(try node.backup.perform(request))))
+        case .rotate(let action, let secret):
+            done(.success(.control(try CredentialRotation(context: context, keeper: node.configuration, gateways: gateways).perform(action, secret))))
+        case .config(let request):
+            if case .check = request { follower.forbidRestart() }
+            let commands: ConfigRequestHandler = ConfigRequestHandler(node: node, globals: database.globals, leader: leader)
+            try commands.perform(request, by: sender.auditName) { done($0.map { .control($0) }) }
         }
     }
 

@@ -20,31 +20,44 @@ import TextProtocol
     let elections: ElectionDriver
     let handler: any AdminHandler
 
-    func send(_ command: AdminCommand, to id: NodeID, for sender: AdminSender, done: @escaping AdminHandler.Done) {
+    func send(_ command: AdminCommand, to id: NodeID, for sender: AdminSender, withinMs: Int? = nil, done: @escaping AdminHandler.Done) {
         if id == context.id { return run(command, for: sender, done: done) }
-        guard let member = context.membership.configuration.member(id), let line = command.relayableLine else {
+        guard let member = context.membership.memberSet.member(id), let line = command.relayableLine else {
             return done(.failure(ReplyError(.unknownNode, "the cluster has no node \(id); .nodes lists its nodes")))
         }
         let address = elections.address(of: member)
-        let timeoutMs = command.mayTakeLong ? Self.timeoutMs : Self.queryTimeoutMs
-        PeerClient(context, id, address.description).sendRequestAndClose(.admin(line: line, operatorName: sender.auditName), milliseconds: timeoutMs)
-        {
-            let message = "node \(id) at \(address) did not answer: it is down, or its release takes no relayed commands; send the command to it"
-            done($0.flatMap(RelayedResult.result) ?? .failure(ReplyError(.notReady, message)))
+        let timeoutMs = withinMs ?? (command.mayTakeLong ? Self.timeoutMs : Self.queryTimeoutMs)
+        let request: PeerRequest =
+            if case .control(let request) = command { .admin(request, operatorName: sender.auditName) } else {
+                .command(line: line, operatorName: sender.auditName)
+            }
+        PeerClient(context, id, address.description).sendRequestAndClose(request, milliseconds: timeoutMs) { reply in
+            switch reply {
+            case .command(let presentation)?: done(.success(.presented(presentation)))
+            case .admin(let reply)?: done(.success(.control(reply)))
+            case .refused(let code, let message)?: done(.failure(ReplyError(ProtocolErrorCode(rawValue: code) ?? .notReady, message)))
+            default: done(.failure(ReplyError(.notReady, "node \(id) at \(address) did not answer: it is down, or its release lacks this command")))
+            }
         }
     }
 
     /// Runs a command for another member, which has checked the operator's privileges.
-    func serve(_ line: String, of operatorName: String, done: @escaping @LoopActor @Sendable ([[String?]]) -> Void) {
-        guard let command = AdminCommand(relayableLine: line) else {
-            return done(RelayedResult.rows(of: .failure(ReplyError(.unknownCommand, "node \(context.id) does not know that command"))))
+    func serve(_ command: AdminCommand?, of operatorName: String, done: @escaping @LoopActor @Sendable (PeerReply) -> Void) {
+        guard let command else {
+            return done(.refused(code: ProtocolErrorCode.unknownCommand.rawValue, message: "node \(context.id) does not know that command"))
         }
         run(command, for: AdminSender(number: 0, auditName: operatorName)) { [log = context.log] result in
             if let text = command.auditText {
                 let answer = if case .failure(let error) = result { error.messageText } else { "ok" }
                 log.logAndAudit("an operator's command", ["command": text, "by": operatorName, "answer": answer])
             }
-            done(RelayedResult.rows(of: result))
+            switch result {
+            case .success(.control(let reply)): done(.admin(reply))
+            case .success(let result): done(.command(result.presentation))
+            case .failure(let error):
+                let code: ProtocolErrorCode = if case .node(let code) = error.code { code } else { .notReady }
+                done(.refused(code: code.rawValue, message: error.messageText))
+            }
         }
     }
 

@@ -31,7 +31,7 @@ import SystemIO
         let leader = node.elections.leader
         if pauses, leader == nil { return done(.failure(ReplyError(.notReady, "failover was not paused: \(node.roles.noMasterReason)"))) }
         node.monitor.queryAllMembers(.pause(pauses ? leader : nil)) { answers in
-            let missed = answers.filter { $0.rows == nil }.map { "node \($0.node)" }.joined(separator: ", ")
+            let missed = answers.filter { $0.reply == nil }.map { "node \($0.node)" }.joined(separator: ", ")
             guard !missed.isEmpty else { return done(.success(.failoverPaused(pauses))) }
             let state = "failover is \(pauses ? "paused" : "resumed") on all but \(missed)"
             done(.failure(ReplyError(.notReady, "\(state), which did not confirm it; a node that returns adopts its master's setting")))

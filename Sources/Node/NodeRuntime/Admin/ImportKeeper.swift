@@ -17,7 +17,7 @@ import SystemIO
     private static let requestTimeoutMs: Int = 80_000
 
     private let context: NodeContext
-    private let duty: @LoopActor () -> ClusterSettingsKeeper.Duty
+    private let duty: @LoopActor () -> GlobalVariablesKeeper.Duty
     private let mysqlAddress: @LoopActor () -> NodeAddress?
     private let changed: @LoopActor () -> Void
     private(set) var phase: ImportPhase = .none { didSet { if phase != oldValue { changed() } } }
@@ -31,7 +31,7 @@ import SystemIO
     private var readAtPosition: Position?
 
     init(
-        _ context: NodeContext, duty: @escaping @LoopActor () -> ClusterSettingsKeeper.Duty, mysqlAddress: @escaping @LoopActor () -> NodeAddress?,
+        _ context: NodeContext, duty: @escaping @LoopActor () -> GlobalVariablesKeeper.Duty, mysqlAddress: @escaping @LoopActor () -> NodeAddress?,
         changed: @escaping @LoopActor () -> Void
     ) {
         self.context = context
@@ -75,10 +75,9 @@ import SystemIO
         for number in requests.keys { finish(number, .failure(ReplyError(.notReady, "the import's worker has stopped; see ddbnode import status"))) }
     }
 
-    func perform(_ action: ImportAction, _ message: String, done: @escaping AdminHandler.Done) throws(ReplyError) {
+    func perform(_ request: ImportRequest, done: @escaping AdminHandler.Done) throws(ReplyError) {
         guard context.database.isPrivate else { throw ReplyError(.badRequest, "an import needs a master with a private database") }
         guard duty() == .master else { throw ReplyError(.notMaster, "only a master that accepts writes runs an import") }
-        guard let request = ImportRequest(action, message: message) else { throw ReplyError(.badRequest, "the request names no source or table") }
         if worker == nil { try startWorker() }
         requestCount = requestCount + 1
         lastRequestMs = EventLoop.nowMs()

@@ -1,5 +1,6 @@
 import AdminAPI
 import EventLoop
+import JSONCoding
 import SystemIO
 
 /// A running import worker, which is a second process of this program.
@@ -13,7 +14,7 @@ import SystemIO
         let pipe: PipeEnd.Pair = try PipeEnd.makePipe(bytes: Self.pipeBytes)
         input = pipe.writing
         input.makeNonBlocking()
-        _ = write(settings.line)
+        _ = write(JSON.line(settings))
         // From here on, only the new thread uses this end.
         nonisolated(unsafe) let workerInput: PipeEnd = pipe.reading
         let code: Int32? = SystemThread.spawn {
@@ -30,12 +31,12 @@ import SystemIO
             .thisProgram(["import", "worker"]), input: input.descriptor, output: output.writing.descriptor)
         input.close()
         output.writing.close()
-        output.reading.readLines { ImportWorkerMessage(line: String(decoding: $0, as: UTF8.self)).map(received) }
+        output.reading.readLines { JSON.decode($0, as: ImportWorkerMessage.self).map(received) }
         worker.reap()
     }
 
     /// Returns false if the worker does not take the request.
-    func send(_ request: ImportWorkerRequest) -> Bool { write(request.line) }
+    func send(_ request: ImportWorkerRequest) -> Bool { write(JSON.line(request)) }
 
     private func write(_ line: String) -> Bool { (try? FileIO.write(Array((line + "\n").utf8), to: input.descriptor)) != nil }
 

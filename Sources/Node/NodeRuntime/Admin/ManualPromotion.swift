@@ -14,7 +14,7 @@ import ReplicationLog
 import Slave
 import SystemIO
 
-/// Implements `.promote`: asks the other members for their state, and does what `Configuration.decidePromotion` decides.
+/// Implements `.promote`: asks the other members for their state, and does what `MemberSet.decidePromotion` decides.
 ///
 ///     asking ──a majority answers──────────────────────────────────► election ──► serving
 ///        ├────no majority, but those that vote have every write────► leading ───► serving
@@ -46,7 +46,7 @@ import SystemIO
 
     private var context: NodeContext { node.context }
     private var elections: ElectionDriver { node.elections }
-    private var configuration: Configuration { context.membership.configuration }
+    private var memberSet: MemberSet { context.membership.memberSet }
     private var logEnd: Position? { node.roles.current.slave?.replica.logEnd }
     private var logEndText: String { logEnd?.description ?? "-" }
 
@@ -67,8 +67,8 @@ import SystemIO
         node.roles.promotion?.hasPolledPeers = true
         // The new epoch must be later than any that a reachable node knows.
         for standing in peerStatuses { elections.observeEpoch(standing.epoch) }
-        let copies = context.electionRules.guaranteedCopies(configuration)
-        switch configuration.decidePromotion(
+        let copies = context.electionRules.guaranteedCopies(memberSet)
+        switch memberSet.decidePromotion(
             of: context.id, node.roles.voterState, epoch: elections.epoch, peerStatuses, copies: copies, isForced: isForced,
             nonVoters: context.sites.nonVoters)
         {
@@ -85,7 +85,7 @@ import SystemIO
 
     private func countVotes(_ reached: Set<NodeID>, _ copies: Int) {
         if elections.isLeader { return waitUntilServing() }
-        if configuration.holdEveryAcknowledgedWrite(elections.votes, copies: copies) { return leadWithoutAbsentVoters(reached, isSafe: true) }
+        if memberSet.holdEveryAcknowledgedWrite(elections.votes, copies: copies) { return leadWithoutAbsentVoters(reached, isSafe: true) }
         guard EventLoop.nowMs() < deadlineMs else {
             return isForced
                 ? leadWithoutAbsentVoters(reached, isSafe: false)
@@ -113,12 +113,12 @@ import SystemIO
 
     /// The other members become learners (non-voting members), and vote again once they have joined this node and caught up.
     private func lead(as promoted: WriterID, _ reached: Set<NodeID>, isSafe: Bool) {
-        let away = configuration.voters.filter { !reached.contains($0) }
+        let away = memberSet.voters.filter { !reached.contains($0) }
         let end: Position = logEnd ?? .start
         let forced: MemberList = context.membership.list.forcing(
             promoted, firstEpochAtRisk: isSafe ? promoted.epoch : LogEnd(end).epoch, nowUnixMs: Int(WallClock.unixTimeMs()), isFinal: isFinal)
         do throws(SystemError) {
-            if let own = node.roles.voterState, own.hasLostAckedEntries || configuration.nodeWithLostWrites(own, peerStatuses) != nil {
+            if let own = node.roles.voterState, own.hasLostAckedEntries || memberSet.nodeWithLostWrites(own, peerStatuses) != nil {
                 try CutOffAlarm(context).raise(after: end, why: "a disk lost them, and an operator forced a promotion without them")
             }
             if !isSafe { try node.backup.prepareForcedPromotion() }
@@ -145,7 +145,7 @@ import SystemIO
         guard elections.isLeader || EventLoop.nowMs() < deadlineMs else {
             let reason =
                 "too few of the others agreed: they follow a master, or have a longer log"
-                + (isForced && configuration.witness != nil ? "; a witness refuses a node that was not in sync, so stop the witness first" : "")
+                + (isForced && memberSet.witness != nil ? "; a witness refuses a node that was not in sync, so stop the witness first" : "")
             return finish(.failure(ReplyError(.noQuorum, "this node is not master: \(reason); see .status")))
         }
         if elections.isLeader { deadlineMs = max(deadlineMs, EventLoop.nowMs() + 1000) }
@@ -170,7 +170,7 @@ import SystemIO
             ReplyError(
                 .noQuorum,
                 """
-                only \(reached) of \(configuration.voters.count) voting nodes are reachable, so the others may hold acknowledged writes that \
+                only \(reached) of \(memberSet.voters.count) voting nodes are reachable, so the others may hold acknowledged writes that \
                 this node does not: its log ends at \(logEndText). Bring one of them back. Only if they are permanently lost, run \
                 .promote force: writes acknowledged after that position are lost
                 """)
@@ -179,7 +179,7 @@ import SystemIO
 
     /// Explains why the reachable nodes lack acknowledged writes.
     private var lostLogMessage: String {
-        if let own = node.roles.voterState, !own.hasLostAckedEntries, let other = configuration.nodeWithLostWrites(own, peerStatuses) {
+        if let own = node.roles.voterState, !own.hasLostAckedEntries, let other = memberSet.nodeWithLostWrites(own, peerStatuses) {
             return "node \(other) lost a part of its log, and acknowledged more than this node has: bring back a node that has it,"
                 + " or run .promote force: what was acknowledged beyond \(logEndText) is lost"
         }

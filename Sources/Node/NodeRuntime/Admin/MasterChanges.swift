@@ -61,7 +61,7 @@ import NodeCore
         }
         guard switchover == nil else { throw ReplyError(.notReady, "the master is being changed already") }
         guard context.database.isPrivate else { throw ReplyError(.badRequest, "a master with an external database can't be changed by the node") }
-        guard context.membership.configuration.voters.count > 1 else {
+        guard context.membership.memberSet.voters.count > 1 else {
             throw ReplyError(.unknownNode, "there is no other voting node; .nodes lists them")
         }
         return try master.candidates.switchoverTarget(id)

@@ -45,7 +45,7 @@ import SystemIO
     }
 
     func run(_ done: @escaping @LoopActor @Sendable (Inspection) -> Void) {
-        let others: [Member] = context.membership.configuration.members.filter { $0.id != context.id }
+        let others: [Member] = context.membership.memberSet.members.filter { $0.id != context.id }
         var facts: Inspection = nodeFacts
         var pendingCount: Int = others.count
         guard pendingCount > 0 else { return addMachineFacts(to: facts, done) }
@@ -95,7 +95,7 @@ import SystemIO
         facts[.memoryBytes] = settings.database.memoryBytes
         facts[.certificateDaysLeft] = context.certificateDaysLeft
         facts[.isDiskLow] = context.probe.diskSpace.map { $0.isLow(freeBytesMin: settings.limits.diskFreeBytesMin) ? 1 : 0 }
-        facts[.configurationVersion] = context.clusterConfiguration.version
+        facts[.configurationVersion] = context.clusterConfiguration.revision
         let mismatch: String? = keeper.configuredSecretMismatch
         facts[.obstacle, "restart"] = mismatch == nil ? keeper.obstacleToRestart : nil
         facts[.obstacle, "other-secret"] = mismatch

@@ -8,6 +8,7 @@ import JoinTokens
 import NodeConfig
 import NodeCore
 import NodeLogging
+import Release030Commands
 import Replication
 import SystemIO
 import TLS
@@ -82,7 +83,7 @@ import TLS
         var grant = JoinGrant(
             issuerProof: proof, secret: entry.isForGateways ? try issueGatewayKey(tokenID: entry.id, secret: secret.bytes) : secret.bytes,
             master: master,
-            memberAddresses: context.membership.configuration.members.map(\.address.description), unixTimeMs: Int(WallClock.unixTimeMs()),
+            memberAddresses: context.membership.memberSet.members.map(\.address.description), unixTimeMs: Int(WallClock.unixTimeMs()),
             protocols: Int(ProtocolVersion.oldestSupported.number)...Int(ProtocolVersion.newestSupported.number), databaseVersion: databaseVersion,
             settings: entry.isForGateways ? [:] : settings.sharedSettingsJSON,
             databaseOptions: entry.isForGateways ? [:] : Dictionary(settings.database.options.map { ($0.name, $0.value) }) { first, _ in first })
@@ -101,7 +102,7 @@ import TLS
         // Release 0.3.0 does not know this key, and a later one writes it by itself.
         let inherited: [String] = own.origins.filter { $0.value == .defaults && $0.key != ClusterKeys.whenUnavailable }.map(\.key)
         return JoinGrant.Layers(
-            cluster: context.clusterConfiguration.text, settings: own.settings.sharedSettingsJSON(and: inherited),
+            cluster: context.clusterConfiguration.releasedText, settings: own.settings.sharedSettingsJSON(and: inherited),
             options: Dictionary(own.settings.database.options.map { ($0.name, $0.value) }) { first, _ in first })
     }
 }

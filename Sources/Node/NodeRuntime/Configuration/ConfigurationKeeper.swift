@@ -4,6 +4,7 @@ import ClusterModel
 import Consensus
 import DataDirectory
 import EventLoop
+import LocalDatabase
 import NodeConfig
 import NodeCore
 import NodeLogging
@@ -13,12 +14,20 @@ import Telemetry
 /// Owns the node's copy of the cluster's configuration, and reloads the node's settings.
 @LoopActor final class ConfigurationKeeper {
     let resolver: SettingsResolver
-    private(set) var report: ConfigReport = ConfigReport(version: 0, settings: [], reloadError: nil)
+    private(set) var report: ConfigReport = ConfigReport(revision: 0, settings: [], reloadError: nil)
     /// A message for `health`, while a reload has left the configured secret out.
     private(set) var secretProblem: String?
     private(set) var summary: SettingsSummary = SettingsSummary()
 
+    /// See `ClientAccess.formerSQLMode`.
+    var formerSQLMode: String? { didSet { if formerSQLMode != oldValue { summarize(reloadError: report.reloadError) } } }
+    /// Adds to the history of the cluster's configuration. It does nothing unless this node is master.
+    var amendHistory: @LoopActor ([ClusterConfiguration.Change]) -> Void = { _ in }
     private let context: NodeContext
+    private let entriesAtStart: [String: ClusterConfiguration.Entry]
+    private var globals: [StoredGlobals.Setting] = []
+    /// The options that the running database has taken, each with the revision of its change.
+    private var appliedOptions: [String: Int] = [:]
     private var wanted: SettingsResolver.Resolved
     private var trial: StartTrial
     /// Applies the settings that can change while the node runs.
@@ -28,6 +37,7 @@ import Telemetry
         self.context = context
         self.apply = apply
         (resolver, wanted, trial) = (start.resolver, start.wanted, start.trial)
+        entriesAtStart = start.configuration.entries
         context.clusterConfiguration = start.configuration
         summarize(reloadError: nil)
     }
@@ -35,10 +45,55 @@ import Telemetry
     private var configuration: ClusterConfiguration { context.clusterConfiguration }
 
     private func summarize(reloadError: String?) {
-        report =
-            SettingsComparison(running: context.settings, wanted: wanted, configuration: configuration, trial: trial, reloadError: reloadError)
-            .report
-        summary = SettingsComparison.summary(of: report)
+        var comparison: SettingsComparison = SettingsComparison(running: context.settings, wanted: wanted, configuration: configuration, trial: trial)
+        comparison.reloadError = reloadError
+        comparison.appliedOptions = Set(liveOptions.revisions.filter { appliedOptions[$0.key] == $0.value }.keys)
+        (comparison.globals, comparison.formerSQLMode) = (globals, formerSQLMode)
+        (report, summary) = (comparison.report, comparison.summary)
+    }
+
+    // MARK: The database
+
+    var liveOptions: LiveOptions {
+        let changed: [(String, Int)] = configuration.entries.filter { entriesAtStart[$0.key] != $0.value }.compactMap { key, entry in
+            ClusterKeys.option(in: ClusterKeys.normalized(key)).map { ($0, entry.revision) }
+        }
+        let isUsable: Bool = context.database.isPrivate && report.reloadError == nil
+        return LiveOptions(
+            started: context.settings.database, wanted: wanted.settings.database,
+            revisions: isUsable ? Dictionary(changed, uniquingKeysWith: max) : appliedOptions)
+    }
+
+    var runsEvents: Bool { (appliedOptions["event_scheduler"] == nil ? context.settings : wanted.settings).database.runsEvents }
+
+    /// The entries for `RecordedConfiguration`, or nil if there are none. Without backups, only the server's options need that.
+    var recordable: ClusterConfiguration? {
+        let hasBackups: Bool = context.settings.backup.repository != nil
+        let part: ClusterConfiguration = configuration.filter { key in
+            ClusterKeys.option(in: key).map { !isSecretOption($0, value: configuration[key] ?? "") } ?? (hasBackups && ClusterKeys.isSettable(key))
+        }
+        return part.entries.isEmpty || !context.database.isPrivate || configuration.stamp.epoch != context.directory.state.hardState.epoch
+            ? nil : part
+    }
+
+    func databaseChanged(globals new: [StoredGlobals.Setting], appliedOptions applied: [String: Int]) {
+        guard new != globals || applied != appliedOptions else { return }
+        (globals, appliedOptions) = (new, applied)
+        summarize(reloadError: report.reloadError)
+    }
+
+    /// Puts a client's `SET GLOBAL` into the history, if it has changed the cluster's value.
+    func recordGlobals(_ names: [String], from old: [StoredGlobals.Setting], to new: [StoredGlobals.Setting], by author: String) {
+        guard old != new else { return }
+        let (before, after): ([String: String], [String: String]) = (old.displayValues, new.displayValues)
+        let changes: [ClusterConfiguration.Change] = Set(names.map(DatabaseOption.plainName(of:))).sorted().compactMap { option in
+            let key: String = ClusterKeys.optionPrefix + option
+            let (former, value): (String?, String?) = (before[key] ?? configuration[key], after[key] ?? configuration[key])
+            return former == value
+                ? nil
+                : ClusterConfiguration.Change(time: .wallClock, author: author, command: "SET GLOBAL", key: key, value: value, formerValue: former)
+        }
+        if !changes.isEmpty { amendHistory(changes) }
     }
 
     // MARK: The start
@@ -85,7 +140,7 @@ import Telemetry
             new.cluster.name == context.settings.cluster.name && new.id ?? context.id == context.id && (new.role == .witness) == context.isWitness
         guard isSameNode else { return "cluster.name, id or role do not match its data directory" }
         // A single node may change its secret by a restart.
-        return context.membership.configuration.members.count > 1 ? secretMismatch(new.cluster) : nil
+        return context.membership.memberSet.members.count > 1 ? secretMismatch(new.cluster) : nil
     }
 
     /// The reason why the configured secret would cut this node off from the others, or nil if it would not.
@@ -125,7 +180,10 @@ import Telemetry
         wanted = new
         summarize(reloadError: nil)
         context.log.logAndAudit("configuration reloaded", ["changed": changed, "need_restart": fixed, "by": cause])
-        if !difference.fixed.isEmpty { context.log.warning("these changes need a restart", ["keys": fixed]) }
+        // The running database may still take the cluster's options, and `status` names those that it does not.
+        if replacesSecret ? !difference.fixed.isEmpty : difference.fixed.contains(where: { $0 != SettingKey.optionsPath }) {
+            context.log.warning("these changes need a restart", ["keys": fixed])
+        }
         return .reloaded(changed: difference.changed, needRestart: difference.fixed)
     }
 
@@ -155,19 +213,16 @@ import Telemetry
         return (SettingsComparison(running: context.settings, wanted: new, configuration: candidate, trial: trial).report, new.settings)
     }
 
-    /// Stores what is newer in the other copy, and applies it. A refused reload shows in `report`, and is not an error.
-    func merge(_ other: ClusterConfiguration) throws(ReplyError) {
+    /// Stores another version, and applies it. A refused reload shows in `report`, and is not an error.
+    func install(_ new: ClusterConfiguration) throws(ReplyError) {
         let old: ClusterConfiguration = configuration
-        let merged: ClusterConfiguration = old.merging(other)
-        guard merged != old else { return }
-        guard merged.text.utf8.count <= ClusterConfiguration.textBytesMax else {
-            throw ReplyError(.badRequest, "the cluster's configuration would exceed \(ClusterConfiguration.textBytesMax >> 10) KiB")
-        }
-        do throws(SystemError) { try ConfigurationFile(in: context.directory.path).store(merged) } catch {
+        do throws(SystemError) { try ConfigurationFile(in: context.directory.path).store(new) } catch {
+            context.log.warning("the cluster's configuration was not stored", ["error": "\(error)"])
             throw ReplyError(.notReady, "the cluster's configuration cannot be stored: \(error); check the space of the data directory")
         }
-        context.clusterConfiguration = merged
-        guard merged.keys.contains(where: { merged[$0] != old[$0] && ClusterKeys.affectsSettings($0, of: "\(context.id)") }) else {
+        context.clusterConfiguration = new
+        guard new.entries != old.entries else { return }
+        guard (new.keys + old.keys).contains(where: { new[$0] != old[$0] && ClusterKeys.affectsSettings($0, of: "\(context.id)") }) else {
             return summarize(reloadError: report.reloadError)
         }
         _ = try? reload(by: "the cluster's configuration")
@@ -176,4 +231,8 @@ import Telemetry
 
 extension ClusterSettings {
     fileprivate var validSecrets: Set<[UInt8]> { Set(([secret, formerSecretFile?.secret].compactMap(\.self) + acceptedSecrets).map(\.bytes)) }
+}
+
+extension Moment {
+    static var wallClock: Moment { Moment(seconds: Int(WallClock.unixTimeMs() / 1000)) }
 }

@@ -26,7 +26,7 @@ import SessionRuntime
     } isChangingMaster: { [unowned self] in
         node.roles.isChangingMaster
     }
-    private(set) lazy var clusterSettings = ClusterSettingsKeeper(context, delegate: self)
+    private(set) lazy var globals = GlobalVariablesKeeper(context, delegate: self)
     private(set) lazy var driftMonitor: DatabaseWatch = DatabaseWatch(node, self)
     private let tableCheck: TableCheck
     private let cascadeCheck: CascadeCheck
@@ -64,7 +64,7 @@ import SessionRuntime
     var isServing: Bool { blockingError == nil }
     var notReady: ReplyError? { blockingError.map { node.roles.current.activeRole?.notReady ?? $0 } }
     var healthProblems: [String?] {
-        [ownTablesProblem, sandboxProblem, tableCheck.healthProblem, schemaProblem, clusterSettings.healthProblem, node.clientAccess.defaultsProblem]
+        [ownTablesProblem, sandboxProblem, tableCheck.healthProblem, schemaProblem, globals.healthProblem, node.clientAccess.defaultsProblem]
             + (node.roles.isMaster ? [crashProblem, database.sequenceProblem, cascadeCheck.problem] : [])
     }
 
@@ -77,7 +77,7 @@ import SessionRuntime
     /// Only a master that no other node could replace serves with this problem.
     private var crashProblem: String? {
         guard case .inconsistent(let why) = context.replicationLog.crashRecovery.verdict else { return nil }
-        if context.directory.state.inDoubtXIDs == nil, context.membership.configuration.members.count == 1 {
+        if context.directory.state.inDoubtXIDs == nil, context.membership.memberSet.members.count == 1 {
             return "This master may differ from its log: \(why). Check that statement, make a new base backup, and restart the node."
         }
         let advice: String = context.directory.state.inDoubtXIDs == nil ? "Run" : "Do not end them here: run"
@@ -110,7 +110,7 @@ import SessionRuntime
         case .up(let version):
             self.version = version
             // Without another copy, a restart is the operator's way to end a report. If that cannot be stored, the report stays.
-            if context.membership.configuration.members.count == 1 { try? context.replicationLog.crashRecovery.databaseReconciled() }
+            if context.membership.memberSet.members.count == 1 { try? context.replicationLog.crashRecovery.databaseReconciled() }
             context.replicationLog.crashRecovery.databaseStarted()
             connect(to: database.administratorTarget)
             checkServer()
@@ -139,7 +139,7 @@ import SessionRuntime
         node.importKeeper.stopWorker()
         database.control.setTarget(target)
         memoryTables.connection.setTarget(target)
-        clusterSettings.setTarget(target, isNewRun: isNewRun)
+        globals.setTarget(target, isNewRun: isNewRun)
         database.probe.setTarget(target)
         cascadeCheck.connection.setTarget(target)
         database.schema.setTarget(target, isNewRun: isNewRun)
@@ -221,9 +221,9 @@ import SessionRuntime
     }
 
     private func readSessionDefaults() {
-        clusterSettings.applyAtStart(
+        globals.applyAtStart(
             nextStep { [self] error in
-                if let error { return retryPreparation("the cluster settings can't be read: \(error)") }
+                if let error { return retryPreparation("the global variables can't be read: \(error)") }
                 node.importKeeper.readPhase()
                 node.clientAccess.loadDefaults(nextStep { [self] error in if let error { retryPreparation("\(error)") } else { readSchema() } })
             })
@@ -309,6 +309,7 @@ import SessionRuntime
     func openForClients() {
         let tookMs = isServing ? 0 : EventLoop.nowMs() - blockedSinceMs
         node.clientAccess.openDatabase()
+        configuration.formerSQLMode = node.clientAccess.formerSQLMode
         if hasServedClients { context.log.logAndAudit("serving again", ["position": "\(context.appliedPosition.value)", "after_ms": "\(tookMs)"]) }
         unblockClients()
         if role == .master { memoryTables.scheduleRewrite() }
@@ -327,8 +328,8 @@ import SessionRuntime
     func renewClientConnections() { if isServing { node.clientAccess.openDatabase() } }
 }
 
-extension DatabaseSupervisor: ClusterSettingsDelegate {
-    var settingsDuty: ClusterSettingsKeeper.Duty {
+extension DatabaseSupervisor: GlobalVariablesDelegate {
+    var settingsDuty: GlobalVariablesKeeper.Duty {
         guard isServing, !context.isStopping else { return .none }
         guard node.roles.isMaster else { return .slave }
         return node.roles.isChangingMaster || node.roles.current.activeRole?.writeRefusal != nil ? .pausedMaster : .master
@@ -339,6 +340,7 @@ extension DatabaseSupervisor: ClusterSettingsDelegate {
     /// No application writes while an import runs, so the source's `sql_mode` need not wait for a restart.
     func reloadDefaults(_ done: @escaping @LoopActor () -> Void) {
         node.clientAccess.reloadDefaults(allowsNewParsing: node.importKeeper.phase.refusesWrites) { [self] _ in
+            configuration.formerSQLMode = node.clientAccess.formerSQLMode
             renewClientConnections()
             done()
         }
@@ -350,5 +352,12 @@ extension DatabaseSupervisor: ClusterSettingsDelegate {
         node.clientAccess.reloadDefaults(allowsNewParsing: true) { [self] hasChanged in if hasChanged { renewClientConnections() } }
     }
 
-    func settingsChanged() { reloadDefaults { [self] in node.clients.broadcast { $0.globalsChanged() } } }
+    var configuration: ConfigurationKeeper { node.configuration }
+
+    func settingsChanged(_ done: @escaping @LoopActor () -> Void) {
+        reloadDefaults { [self] in
+            node.clients.broadcast { $0.globalsChanged() }
+            done()
+        }
+    }
 }

@@ -10,6 +10,7 @@ import NodeConfig
 import NodeCore
 import NodeLogging
 import PeerProtocol
+import SessionMachine
 import SessionRuntime
 import StatementGate
 import SystemIO
@@ -33,7 +34,7 @@ import TextFrontEnd
     let encryption: Encryption = Encryption(nil, isRequired: false)
     private(set) lazy var clients: ClientLoops = ClientLoops(
         loop, log, SharedClientState(encryption, outputBytes: settings.limits.totalOutputBytesMax, loops: threads.clientLoopCount), on: threads,
-        delegate: self, admin: self
+        host: self, admin: self
     ) { [unowned self] in facts }
     var settings: NodeSettings
     var keys: [GatewayKey] = [] { didSet { encryption.setGatewayKeys(keys) } }
@@ -207,12 +208,13 @@ import TextFrontEnd
             locator.received(heartbeat, node.standing, members: Set(list.keys), from: address)
             followMaster()
             if address == master { masterHeardMs = EventLoop.nowMs() }
-        case .kill(let request, let kill): clients.perform(kill) { [weak link = links[address]] in link?.send(.killed(request: request, $0)) }
+        case .kill(let request, let kill):
+            clients.perform(kill) { [weak link = links[address]] in link?.send(.killed(request: request, outcome: $0)) }
         case .renewedKey(let text): if let key = GatewayKey(text: text), !keys.isEmpty, !keys.contains(key) { adopt(key) }
         case .revoked:
             locator.keyRevoked()
             links[address]?.restart(because: "has revoked the key")
-        case .report, .killed: break
+        case .features, .report, .killed: break
         }
     }
 
@@ -269,27 +271,13 @@ import TextFrontEnd
     }
 }
 
-/// The master answers every statement, so a gateway's sessions ask for none of the facts of a database.
-extension Gateway: SessionDelegate, AdminHandler, PeerConnectionHandler {
-    private static let noDatabase: ReplyError = ReplyError(.adminRefused, "a gateway has no database; connect to a node")
+extension Gateway: SessionHost, AdminHandler {
+    var sessionDelegate: (any SessionDelegate)? { nil }
 
     func publishFacts() { clients.publishNow() }
-    var notReady: ReplyError? { Self.noDatabase }
-    var stalenessMs: Int? { nil }
-    func serverStateChanged(_ assignments: [GlobalAssignment], _ done: @escaping @LoopActor @Sendable (ReplyError?) -> Void) { done(Self.noDatabase) }
-    func confirmedPosition(_ done: @escaping @LoopActor (Result<Position, ReplyError>) -> Void) { done(.failure(Self.noDatabase)) }
-    func wasRolledBack(_ position: Position) -> Bool { false }
-    func prepareBinlog(_ done: @escaping @LoopActor @Sendable (ReplyError?) -> Void) { done(Self.noDatabase) }
-    func retainedEvents(after position: Position) -> RetainedEvents? { nil }
-    func perform(_ kill: SessionKill, done: @escaping @LoopActor @Sendable (SessionKill.Outcome) -> Void) { done(.unknown) }
-    func listProcesses(_ done: @escaping @LoopActor @Sendable ([[String?]]) -> Void) { done([]) }
-    func cancel(client: UInt64) {}
-    func acceptReplicationLink(_ connection: Connection, version: Int, rest: [UInt8]) { close(connection.descriptor) }
-    func acceptPeerConnection(_ connection: Connection, version: Int, rest: [UInt8]) { close(connection.descriptor) }
-    func acceptGatewayLink(_ connection: Connection, version: Int, rest: [UInt8]) { close(connection.descriptor) }
 
     func perform(_ command: AdminCommand, for sender: AdminSender, done: @escaping Done) {
-        guard command == .status else { return done(.failure(Self.noDatabase)) }
+        guard command == .status else { return done(.failure(.gatewayHasNoDatabase)) }
         checkNewSessions()
         let health: Health = healthProblem.map { .problem($0) } ?? .healthy("this gateway forwards to the master.")
         let fields: [StatusField] = [

@@ -1,6 +1,9 @@
+import ClusterModel
 import EventLoop
+import JSONCoding
 import MySQLProtocol
 import PeerProtocol
+import Release030Peers
 
 /// Either end of the link between a gateway and a node.
 @LoopActor final class GatewayChannel: ChannelHandler {
@@ -15,6 +18,8 @@ import PeerProtocol
     private var onEvent: (@LoopActor (Event) -> Void)?
     private var reader: PacketReader = PacketReader(payloadBytesMax: GatewayMessage.bytesMax)
     private var hasReceived: Bool = false
+    private var hasSentFeatures: Bool = false
+    private var peerFeatures: [Feature] = []
 
     /// The caller must make this the channel's handler.
     init(_ channel: Channel, onEvent: @escaping @LoopActor (Event) -> Void) {
@@ -24,7 +29,18 @@ import PeerProtocol
     }
 
     /// The link ends if the peer has not read the earlier messages.
-    func send(_ message: GatewayMessage) { if channel.isOutputFull { channel.close() } else { channel.write { message.encode(into: &$0) } } }
+    func send(_ message: GatewayMessage) {
+        guard !channel.isOutputFull else { return channel.close() }
+        // Release 0.3.0 ignores this message.
+        if !hasSentFeatures { write(JSON.encode(GatewayMessage.features(Feature.all))) }
+        hasSentFeatures = true
+        if let payload = peerFeatures.contains(.controlMessages) ? JSON.encode(message) : message.releasedPayload { write(payload) }
+    }
+
+    private func write(_ payload: [UInt8]) {
+        var sequence: UInt8 = 0
+        channel.write { output in PacketWriter.frame(sequence: &sequence, into: &output) { $0 += payload } }
+    }
 
     /// No event follows.
     func close() {
@@ -42,7 +58,9 @@ import PeerProtocol
         reader.append(bytes)
         var message: GatewayMessage?
         do throws(PacketError) {
-            while try reader.deliverNext({ message = GatewayMessage($0) }) { if let message { onEvent?(.message(message)) } }
+            while try reader.deliverNext({ message = $0.first == UInt8(ascii: "{") ? JSON.decode($0) : GatewayMessage(releasedPayload: $0) }) {
+                if case .features(let features)? = message { peerFeatures = features } else if let message { onEvent?(.message(message.sanitized)) }
+            }
         } catch {
             channel.close()
         }

@@ -146,7 +146,7 @@ import Telemetry
     }
 
     private func describeCluster(isAdmitting: Bool) -> [GatewayMessage] {
-        let members: [String: NodeAddress] = Dictionary(context.membership.configuration.members.map { ($0.uuid, $0.address) }) { $1 }
+        let members: [String: NodeAddress] = Dictionary(context.membership.memberSet.members.map { ($0.uuid, $0.address) }) { $1 }
         let defaults: GatewayMessage = .defaults(
             version: database.version, replay: context.settings.failover.replay.rawValue, node.clientAccess.defaultVariables)
         let undone: WriterID? = context.directory.state.undonePromotion
@@ -158,7 +158,7 @@ import Telemetry
         standing.mayGiveWay = split?.isFinal == false && !context.membership.list.excludedMembers.isEmpty
         standing.servesSinceUnixMs = node.splitResponder.servesSinceUnixMs
         standing.trouble = context.probe.healthProblem.map { "\($0.memberState)" }
-        return [.members(cluster: context.settings.cluster.name, members), .standing(standing)] + (isAdmitting ? [defaults] : [])
+        return [.members(cluster: context.settings.cluster.name, addresses: members), .standing(standing)] + (isAdmitting ? [defaults] : [])
     }
 
     private func send(_ common: GatewayMessage.Heartbeat, on link: Link, isAdmitting: Bool, nowMs: Int) {
@@ -197,7 +197,7 @@ import Telemetry
         let count: Int = node.roles.roleChangeCount
         guard node.roles.isMaster, database.isServing, !isFirstStartPending(), revoked?.roleChangeCount != count, !isReadingRevoked else { return }
         isReadingRevoked = true
-        database.clusterSettings.readRevokedKeys { [self] ids in
+        database.globals.readRevokedKeys { [self] ids in
             guard let ids else { return _ = context.loop.after(milliseconds: Self.retryMs) { [self] in isReadingRevoked = false } }
             isReadingRevoked = false
             revoked = (ids, count)
@@ -210,7 +210,7 @@ import Telemetry
         guard JoinToken.gatewayKeyIDLengths.contains(id.count) else { throw ReplyError(.badRequest, "\(id) is not the ID of a key or of a token") }
         guard node.roles.isMaster else { throw ReplyError(.notMaster, "only the master revokes keys; it is at \(node.roles.masterDescription)") }
         guard database.settingsDuty == .master else { throw ReplyError(.notReady, "the master can't write now; see .status") }
-        database.clusterSettings.revokeKey(id) { [self] error in
+        database.globals.revokeKey(id) { [self] error in
             revoked?.ids.insert(id)
             endSessions(of: leases.revoke([id]))
             done(error)
@@ -226,7 +226,7 @@ import Telemetry
         lastNumber += 1
         let request: Int = lastNumber
         pendingKills[request] = (number, done)
-        link.channel.send(.kill(request: request, kill))
+        link.channel.send(.kill(request: request, kill: kill))
         context.loop.after(milliseconds: Self.killTimeoutMs) { [self] in pendingKills.removeValue(forKey: request)?.done(.unanswered) }
     }
 }

@@ -28,7 +28,7 @@ import SystemIO
     }
 
     private var isCopy: Bool { context.directory.state.isCopy }
-    private var listedAddress: NodeAddress? { context.membership.configuration.member(context.id)?.address }
+    private var listedAddress: NodeAddress? { context.membership.memberSet.member(context.id)?.address }
 
     /// The error for the clients of a copy.
     var refusal: ReplyError? {
@@ -64,20 +64,21 @@ import SystemIO
     }
 
     private func ask(_ address: NodeAddress, done: @escaping @LoopActor () -> Void) {
-        PeerClient(context, context.id, address.description).sendRequestAndClose(.identify(instance), milliseconds: Self.timeoutMs) { [self] rows in
-            if let other = rows?.first?.first ?? nil, other != instance { retire(because: "node \(context.id) runs at \(address)") }
+        PeerClient(context, context.id, address.description).sendRequestAndClose(.identify(instance: instance), milliseconds: Self.timeoutMs) {
+            [self] reply in
+            if case .instance(let other)? = reply, other != instance { retire(because: "node \(context.id) runs at \(address)") }
             done()
         }
     }
 
     /// Answers a process that has this node's identity, which may be this very process.
-    func answer(_ asker: String, at address: String) -> [[String?]] {
-        guard asker != instance else { return [[instance]] }
+    func answer(_ asker: String, at address: String) -> PeerReply {
+        guard asker != instance else { return .instance(instance) }
         if healthProblem == nil {
             context.log.logAndAudit("a copy of a node runs elsewhere", ["node": "\(context.id)", "address": address], as: .warning)
         }
         lastCopy = (address, EventLoop.nowMs())
-        return [[instance]]
+        return .instance(instance)
     }
 
     func retire(because why: String) {

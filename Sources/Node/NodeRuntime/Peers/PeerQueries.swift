@@ -28,9 +28,9 @@ import Telemetry
         self.address = address
     }
 
-    private var otherDataNodes: [Member] { context.membership.configuration.members.filter { $0.id != context.id && $0.kind != .witness } }
+    private var otherDataNodes: [Member] { context.membership.memberSet.members.filter { $0.id != context.id && $0.kind != .witness } }
 
-    private func ask(_ member: Member, _ request: PeerRequest, done: @escaping @LoopActor ([[String?]]?) -> Void) {
+    private func ask(_ member: Member, _ request: PeerRequest, done: @escaping @LoopActor (PeerReply?) -> Void) {
         PeerClient(context, member.id, address(member).description).sendRequestAndClose(request, milliseconds: Self.timeoutMs) { done($0) }
     }
 
@@ -38,7 +38,7 @@ import Telemetry
         let others = otherDataNodes
         let answers = ResultCollector<[[String?]]>(others.count + 1) { done($0.flatMap { $0 }) }
         clients.listProcesses(includingDatabaseThreads: true) { answers.add($0) }
-        for member in others { ask(member, .processes) { answers.add($0 ?? []) } }
+        for member in others { ask(member, .processes) { answers.add($0?.rows ?? []) } }
     }
 
     /// Returns the address of the master's MySQL port, or nil while it is not known. It asks the master in the background.
@@ -48,8 +48,8 @@ import Telemetry
         let nowMs = EventLoop.nowMs()
         if let known, known.mysql != nil || nowMs - known.askedAtMs < Self.addressRefreshMs { return known.mysql }
         masterPort = (master, nowMs, nil)
-        ask(member, .monitoring(.report)) { [self] rows in
-            if masterPort?.master == master { masterPort?.mysql = rows.flatMap { NodeReport(rows: $0) }.flatMap { NodeAddress($0.mysqlAddress) } }
+        ask(member, .monitoring(.report)) { [self] reply in
+            if masterPort?.master == master { masterPort?.mysql = reply?.report.flatMap { NodeAddress($0.mysqlAddress) } }
         }
         return nil
     }

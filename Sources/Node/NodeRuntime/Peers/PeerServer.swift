@@ -1,19 +1,23 @@
+import AdminAPI
 import ClusterModel
 import Consensus
 import ConsistencyCheck
 import DataDirectory
 import Digests
 import EventLoop
+import JSONCoding
 import Monitoring
 import NodeConfig
 import NodeCore
 import NodeLogging
 import PeerProtocol
 import PeerTransport
+import Release030Peers
 import Replication
 import SessionRuntime
 import Snapshots
 import TableChecksums
+import TextProtocol
 
 /// Answers the `PeerRequest`s and snapshot requests that another node sends over one connection.
 @LoopActor final class PeerServer: ChannelHandler {
@@ -26,6 +30,9 @@ import TableChecksums
     private var rpcMachine: RPCServerMachine
     private var frameReader = FrameReader()
     private var worker: VerifyWorker?
+    /// Whether the request that is being answered has the format of release 0.3.0.
+    private var isReleasedFormat: Bool = false
+    private var request: PeerRequest?
     private var snapshotSender: SnapshotSender?
     private(set) var isAuthenticated = false
 
@@ -77,7 +84,7 @@ import TableChecksums
                     if let peer = rpcMachine.clientHello { node.elections.recordPeerAddress(peer) }
                 }
                 channel.write { frame.encode(into: &$0) }
-            case .executeRequest(let fields): answer(fields)
+            case .executeRequest(let frame): answer(frame)
             case .sendSnapshot(let kind): sendSnapshot(kind)
             case .close(let refusal):
                 if refusal.reason == .idTaken, let peer = rpcMachine.clientHello { service.members.foundExistingCluster(of: peer) }
@@ -88,53 +95,50 @@ import TableChecksums
         }
     }
 
-    private func answer(_ fields: [String?]) {
-        let unknown = Frame.requestFailed(VerifyError.failed("this version does not know that request").wireFields)
-        guard let peer = rpcMachine.clientHello, let request = PeerRequest(fields) else { return sendReply(unknown) }
+    private func answer(_ frame: Frame) {
+        if case .message(let bytes) = frame { (request, isReleasedFormat) = (JSON.decode(bytes), false) }
+        if case .ask(let fields) = frame { (request, isReleasedFormat) = (PeerRequest(releasedFields: fields), true) }
+        guard let peer = rpcMachine.clientHello, let id = NodeID(rawValue: peer.id), let request, request.isWellFormed else { return send(.failed) }
+        let isMember: Bool = node.context.membership.memberSet.members.contains { $0.uuid == peer.uuid }
+        let name: (String) -> String = { "\($0.prefix(200)), through node \(id)" }
         switch request {
         case .identify(let instance):
-            guard peer.uuid == node.context.directory.state.uuid else { return sendReply(unknown) }
+            guard peer.uuid == node.context.directory.state.uuid else { return send(.failed) }
             let host: PeerHost = PeerHost(of: channel.descriptor)
-            sendReply(.response(node.copyGuard.answer(instance, at: peer.address == node.context.advertisedAddress ? "\(host)" : peer.address)))
+            send(node.copyGuard.answer(instance, at: peer.address == node.context.advertisedAddress ? "\(host)" : peer.address))
         case .election(let request):
-            guard let id = NodeID(rawValue: peer.id) else { return sendReply(unknown) }
             node.elections.recordPeerAddress(peer)
             let replies: [ElectionReply] =
                 if case .claim(let claim, let list) = request { node.splitResponder.answer(claim, listText: list, from: id, uuid: peer.uuid) } else {
                     node.elections.handleRequest(request, from: id, uuid: peer.uuid)
                 }
-            sendReply(replies.isEmpty ? .requestFailed([]) : .response(replies.map(\.fields)))
-        case .kill(let kill): service.performLocally(kill) { [weak self] in self?.sendReply(.response($0.rows)) }
-        case .processes:
-            guard node.context.membership.configuration.members.contains(where: { $0.uuid == peer.uuid }) else { return sendReply(unknown) }
-            node.clients.listProcesses(includingDatabaseThreads: false) { [weak self] in self?.sendReply(.response($0)) }
-        case .monitoring(let request):
-            guard node.context.membership.configuration.members.contains(where: { $0.uuid == peer.uuid }) else { return sendReply(unknown) }
-            node.monitor.handleRequest(request, of: "\(peer.id)") { [weak self] in self?.sendReply($0.map { .response($0) } ?? .requestFailed([])) }
-        case .admin(let line, let name):
-            guard node.context.membership.configuration.members.contains(where: { $0.uuid == peer.uuid }) else { return sendReply(unknown) }
-            service.admin.relay.serve(line, of: "\(name.prefix(200)), through node \(peer.id)") { [weak self] in self?.sendReply(.response($0)) }
-        case .configuration(let text):
-            guard node.context.membership.configuration.members.contains(where: { $0.uuid == peer.uuid }) else { return sendReply(unknown) }
-            sendReply(service.admin.configurationSync.exchange(text).map { .response([[$0]]) } ?? .requestFailed([]))
+            send(replies.isEmpty ? .failed : .election(replies))
+        case .kill(let kill): service.performLocally(kill) { [weak self] in self?.send(.killed($0)) }
         case .verify(let request): answer(request)
+        case _ where !isMember: send(.failed)
+        case .processes: node.clients.listProcesses(includingDatabaseThreads: false) { [weak self] in self?.send(.rows($0)) }
+        case .monitoring(let request): node.monitor.handleRequest(request, of: "\(id)") { [weak self] in self?.send($0 ?? .failed) }
+        case .command(let line, let sender):
+            service.admin.relay.serve(AdminCommand(relayableLine: line), of: name(sender)) { [weak self] in self?.send($0) }
+        case .admin(let request, let sender): service.admin.relay.serve(.control(request), of: name(sender)) { [weak self] in self?.send($0) }
+        case .readConfiguration(let epoch): send(service.admin.follower.read(by: id, in: epoch))
+        case .storeConfiguration(let document): send(service.admin.follower.store(document, from: id))
+        case .fetchConfiguration(let copy, let labels): send(service.admin.leader.fetch(by: id, copy: copy, labels: labels))
         }
     }
 
     private func answer(_ request: VerifyRequest) {
         guard let worker = worker ?? node.verifier.acquireWorker(isBackground: request == .beginInBackground) else {
-            return sendReply(.requestFailed(VerifyError.busy.wireFields))
+            return send(.verifyFailed(.busy))
         }
         self.worker = worker
         Task {
             do throws(VerifyError) {
-                let frame = Frame.response(try await worker.perform(request).rows)
-                var bytes: [UInt8] = []
-                frame.encode(into: &bytes)
-                guard bytes.count < Frame.bytesMax else { throw .failed("its keys or definition are too long to send") }
-                sendReply(frame)
+                let reply: PeerReply = .verify(try await worker.perform(request))
+                guard JSON.encode(reply).count < Frame.bytesMax else { throw .failed("its keys or definition are too long to send") }
+                send(reply)
             } catch {
-                sendReply(.requestFailed(error.wireFields))
+                send(.verifyFailed(error))
             }
         }
     }
@@ -154,7 +158,15 @@ import TableChecksums
         node.snapshots.enqueue(giving)
     }
 
-    private func sendReply(_ frame: Frame) { perform(rpcMachine.sendResponse(frame, nowMs: EventLoop.nowMs())) }
+    private func send(_ reply: PeerReply) {
+        let frame: Frame
+        if isReleasedFormat, case let (rows, isFailure) = reply.releasedRows(to: request) {
+            frame = isFailure ? .requestFailed(rows[0]) : .response(rows)
+        } else {
+            frame = .message(JSON.encode(reply))
+        }
+        perform(rpcMachine.sendResponse(frame, nowMs: EventLoop.nowMs()))
+    }
 
     func outputDrained() { snapshotSender?.drained() }
     func inputEnded() { channel.close() }

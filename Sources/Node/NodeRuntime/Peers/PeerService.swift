@@ -85,13 +85,13 @@ import TextFrontEnd
     /// Kills a session on the node that its client is connected to. The master reaches the sessions of gateways.
     func perform(_ kill: SessionKill, done: @escaping @LoopActor @Sendable (SessionKill.Outcome) -> Void) {
         guard let target = kill.targetGatewaySlot == nil ? NodeID(rawValue: kill.targetNodeID) : node.elections.leader, target != context.id,
-            let member = context.membership.configuration.member(target)
+            let member = context.membership.memberSet.member(target)
         else {
             return performLocally(kill, done: done)
         }
         PeerClient(context, target, node.elections.address(of: member).description).sendRequestAndClose(.kill(kill), milliseconds: Self.killTimeoutMs)
         {
-            done(SessionKill.Outcome(rows: $0))
+            if case .killed(let outcome)? = $0 { done(outcome) } else { done(.unanswered) }
         }
     }
 }

@@ -85,7 +85,7 @@ import TextFrontEnd
     private func listenForOperators() {
         do throws(SystemError) {
             operatorListener = try Listener(loop, folder: directory, name: NodeEndpoint.socketName) { [gateway] descriptor in
-                gateway.clients.postToOperatorLoop { TextAcceptor($0, gateway).acceptOperator(descriptor) }
+                gateway.clients.postToOperatorLoop { TextAcceptor($0).acceptOperator(descriptor) }
             } exhausted: { [gateway] _ in
                 gateway.clients.reportShortage(of: .descriptors)
             }

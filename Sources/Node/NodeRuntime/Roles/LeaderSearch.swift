@@ -82,12 +82,12 @@ import Slave
 
     /// A forced promotion can lose writes, so only a member advises it, and only if no other explanation is known.
     private var advice: String {
-        let configuration: Configuration = context.membership.configuration
-        guard context.membership.list.configuration.member(context.id) != nil else { return "It has been removed from the cluster." }
+        let memberSet: MemberSet = context.membership.memberSet
+        guard context.membership.list.memberSet.member(context.id) != nil else { return "It has been removed from the cluster." }
         if let follower = lastStatuses.first(where: \.hasLeader) {
             return "Node \(follower.id) follows one, so check the network, and that this machine is not a clone of the master's."
         }
-        guard !configuration.isMajority(Set(lastStatuses.map(\.id) + [context.id])) else {
+        guard !memberSet.isMajority(Set(lastStatuses.map(\.id) + [context.id])) else {
             return context.hasAutomaticFailover ? "A majority answers, so see the other nodes' health." : "Run .promote on the most up-to-date node."
         }
         return """

@@ -34,9 +34,9 @@ import SystemIO
     private var directory: NodeDirectory { context.directory }
     private var log: NodeLog { context.log }
 
-    var otherMembers: [Member] { context.membership.configuration.members.filter { $0.id != context.id } }
+    var otherMembers: [Member] { context.membership.memberSet.members.filter { $0.id != context.id } }
 
-    func start() { if context.membership.configuration.isKnown { recordListExists() } else { isBootstrapNode = context.settings.role == .master } }
+    func start() { if context.membership.memberSet.isKnown { recordListExists() } else { isBootstrapNode = context.settings.role == .master } }
 
     // MARK: Lists
 
@@ -46,7 +46,7 @@ import SystemIO
         try context.membership.install(list)
         recordListExists()
         guard context.hasAutomaticFailover, !wasAutomatic else { return }
-        log.notice("automatic failover is now active", ["voters": "\(list.configuration.voters.count)"])
+        log.notice("automatic failover is now active", ["voters": "\(list.memberSet.voters.count)"])
         if node.roles.isMaster { context.neverRestartDatabase() }
     }
 
@@ -56,11 +56,9 @@ import SystemIO
         guard directory.state.id != nil else { return }
         let list = Membership.parse(text)
         if let list, !context.splitSide.mayInstall(list, isFromMaster: isFromMaster) { return }
-        // Release 0.2.0 does not say whom it excludes, so accept its forced list only from the promoted master itself.
-        if let list, list.isFromForcedPromotion, list.split == nil, !context.membership.list.isFromForcedPromotion, !isFromMaster { return }
         if case .master = node.roles.current {
             // A leader keeps its own list. It steps down if the received list has a later epoch.
-            if let list { node.elections.observeEpoch(list.configuration.stamp.epoch) }
+            if let list { node.elections.observeEpoch(list.memberSet.stamp.epoch) }
             return
         }
         switch context.membership.evaluateOffer(text, to: context.identity, isFromMaster: isFromMaster) {
@@ -68,7 +66,7 @@ import SystemIO
         case .refused(let problem): log.error("another node's list of members is invalid and was ignored", ["why": problem.explanation])
         case .newer(let list):
             // A master makes a learner a voter only when it has caught up, and may need its vote from then on.
-            if context.membership.configuration.member(context.id)?.kind == .learner, list.configuration.member(context.id)?.kind == .voter {
+            if context.membership.memberSet.member(context.id)?.kind == .learner, list.memberSet.member(context.id)?.kind == .voter {
                 node.roles.caughtUpWithMaster()
             }
             do throws(SystemError) { try context.membership.install(list) } catch {
@@ -125,7 +123,7 @@ import SystemIO
     /// Handles a peer that has this cluster's name and secret, but expects a different data directory at this node's address. That happens
     /// when this node has lost its data directory and bootstrapped a second cluster by mistake.
     func foundExistingCluster(of peer: Frame.Hello) {
-        guard case .master(let master) = node.roles.current, !context.membership.configuration.members.contains(where: { $0.uuid == peer.uuid })
+        guard case .master(let master) = node.roles.current, !context.membership.memberSet.members.contains(where: { $0.uuid == peer.uuid })
         else { return }
         let finding = """
             a cluster named \(context.settings.cluster.name) runs already, and this address is one of its nodes', with another data directory: \

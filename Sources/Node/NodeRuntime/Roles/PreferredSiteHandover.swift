@@ -33,7 +33,7 @@ import NodeLogging
         let target: NodeID? = preference.ticked(current: healthy.map(\.id), waitMs: failover.preferredSiteWaitMs, nowMs: EventLoop.nowMs()) { id in
             mayMove && context.sites.isPreferred(id) && healthy.contains { $0.id == id && $0.isInPreferredSite }
         }
-        guard let target, let member = context.membership.configuration.member(target) else { return }
+        guard let target, let member = context.membership.memberSet.member(target) else { return }
         context.log.logAndAudit("handing over to the preferred site", ["to": "\(target)@\(member.address)", "site": context.sites.site(of: target)])
         changes.switchOver(to: target) { _ in }
     }

@@ -20,8 +20,6 @@ import Telemetry
 
 /// Chooses the node's role at startup, and changes it as the election decides.
 @LoopActor final class RoleController {
-    /// A former role's object is kept alive this long, because its pending callbacks refer to it without retaining it.
-    private static let formerRoleRetentionMs = 60_000
 
     private unowned let node: any NodeServices & MasterDelegate & SlaveDelegate
     private let context: NodeContext
@@ -46,7 +44,7 @@ import Telemetry
     private var current: NodeRole { roles.current }
     private var elections: ElectionDriver { node.elections }
     private var directory: NodeDirectory { context.directory }
-    private var configuration: Configuration { context.membership.configuration }
+    private var memberSet: MemberSet { context.membership.memberSet }
 
     // MARK: Starting
 
@@ -93,7 +91,7 @@ import Telemetry
         let start = UnelectedLeadership(
             isBootstrapNode: context.settings.role == .master, wrote: state.wasMaster, hardState: state.hardState,
             mayLackWhatItSent: directory.mayHaveLostSentWrites, othersMayElect: state.othersMayElect, isUnsettled: state.inDoubtWritesEnd != nil)
-        return start.isAllowed(context.id, configuration, context.electionRules)
+        return start.isAllowed(context.id, memberSet, context.electionRules)
     }
 
     private var reasonNotToLead: String {
@@ -126,7 +124,7 @@ import Telemetry
                     if status.epoch > before { elections.observeEpoch(status.epoch) }
                     found.logEnds[other.id] = status.logEnd
                 }
-                if let theirs = list?.configuration, theirs.stamp > configuration.stamp, let own = theirs.member(context.id),
+                if let theirs = list?.memberSet, theirs.stamp > memberSet.stamp, let own = theirs.member(context.id),
                     own.address.description != context.advertisedAddress
                 {
                     found.newerOwnAddress = own.address
@@ -160,15 +158,11 @@ import Telemetry
 
     private func follow(_ replica: Replica) {
         guard !context.isStopping else { return }
-        let leader = elections.leader.flatMap { configuration.member($0) }
+        let leader = elections.leader.flatMap { memberSet.member($0) }
         let slave = SlaveRole(node, replica, master: leader?.address ?? context.settings.masterAddress)
         roles.enter(.slave(slave))
         slave.begin()
         database.roleChanged()
-    }
-
-    private func retainFormerRole(_ role: any ActiveRole) {
-        context.loop.after(milliseconds: Self.formerRoleRetentionMs) { withExtendedLifetime(role) {} }
     }
 
     // MARK: Events
@@ -216,7 +210,6 @@ extension RoleController: ElectionDelegate {
         context.isRelayingLog = !elections.logRecipients.isEmpty
         changes.failoverPause.masterChanged(to: context.id)
         slave.stop()
-        retainFormerRole(slave)
         // Wait until all data from the previous master is written to the journal or dropped. Only then is the end of the log known.
         slave.journal.whenIdle { [self] in
             guard elections.isLeader, elections.epoch == epoch, current.slave === slave else { return }
@@ -233,7 +226,7 @@ extension RoleController: ElectionDelegate {
         guard let leader else { return }
         changes.failoverPause.masterChanged(to: leader)
         // If the leader is not in the member list, its address is known only from an existing replication link.
-        if let member = configuration.member(leader) { roles.leaderLink?.follow(elections.address(of: member), leader) }
+        if let member = memberSet.member(leader) { roles.leaderLink?.follow(elections.address(of: member), leader) }
         if case .slave = current { node.clients.broadcast { $0.masterChanged() } }
     }
 
@@ -245,9 +238,7 @@ extension RoleController: ElectionDelegate {
         switch current {
         case .none, .witness: break
         // The node lost the leadership before its takeover began, so it still has its slave role.
-        case .slave(let slave):
-            retainFormerRole(slave)
-            follow(slave.replica)
+        case .slave(let slave): follow(slave.replica)
         case .master(let master):
             let untouched = master.replicaStillSlave
             let touched = master.replicaBeingPromoted
@@ -255,7 +246,6 @@ extension RoleController: ElectionDelegate {
             let logEnd: Position = master.logEnd
             master.stop()
             touched?.close()
-            retainFormerRole(master)
             if let untouched { follow(untouched) } else { fenceDatabase(why, keepingServerAt: isPlanned ? logEnd : nil) }
         }
     }

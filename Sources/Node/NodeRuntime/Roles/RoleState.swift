@@ -45,7 +45,7 @@ import SystemIO
 
     private var elections: ElectionDriver { electionDriver() }
     private var directory: NodeDirectory { context.directory }
-    private var configuration: Configuration { context.membership.configuration }
+    private var memberSet: MemberSet { context.membership.memberSet }
 
     func enter(_ role: NodeRole) { current = role }
     func takeoverCompleted() { roleChangeCount += 1 }
@@ -76,7 +76,7 @@ import SystemIO
 
     var masterAddress: NodeAddress? {
         if isMaster { return NodeAddress(context.advertisedAddress) }
-        if let leader = elections.leader, leader != context.id, let member = configuration.member(leader) { return elections.address(of: member) }
+        if let leader = elections.leader, leader != context.id, let member = memberSet.member(leader) { return elections.address(of: member) }
         return context.hasAutomaticFailover ? nil : leaderLink?.leaderAddress
     }
 
@@ -99,15 +99,15 @@ import SystemIO
     }
 
     /// Whether this node stepped down only to settle a split, or is the only voter after a forced promotion, so that no other node can lead.
-    private var mustLeadAgain: Bool { elections.isOutbidding || context.membership.list.split != nil && configuration.voters == [context.id] }
+    private var mustLeadAgain: Bool { elections.isOutbidding || context.membership.list.split != nil && memberSet.voters == [context.id] }
 
     func voterState(isAsked: Bool) -> VoterState? {
-        if directory.state.yieldedToRival, promotion?.isForced != true { return .yielded(configuration) }
+        if directory.state.yieldedToRival, promotion?.isForced != true { return .yielded(memberSet) }
         switch current {
         case .none: return nil
-        case .master(let master): return VoterState(logEnd: LogEnd(master.logEnd), configuration: configuration, isElectable: false)
+        case .master(let master): return VoterState(logEnd: LogEnd(master.logEnd), memberSet: memberSet, isElectable: false)
         case .witness(let witness):
-            return VoterState(logEnd: LogEnd(Position.start), configuration: configuration, isElectable: false, trusted: witness.inSyncNodes)
+            return VoterState(logEnd: LogEnd(Position.start), memberSet: memberSet, isElectable: false, trusted: witness.inSyncNodes)
         case .slave(let slave):
             let replica = slave.replica
             guard replica.isLogEndKnown else { return nil }
@@ -120,9 +120,9 @@ import SystemIO
             let defers: Bool =
                 !isAsked
                 && (!context.settings.failover.votes
-                    || context.sites.defersCampaign(of: context.id, in: configuration, lastLeader: elections.lastLeader.id))
+                    || context.sites.defersCampaign(of: context.id, in: memberSet, lastLeader: elections.lastLeader.id))
             return VoterState(
-                logEnd: LogEnd(replica.logEnd), acknowledged: slave.logLossMonitor.acknowledgedLogEnd, configuration: configuration,
+                logEnd: LogEnd(replica.logEnd), acknowledged: slave.logLossMonitor.acknowledgedLogEnd, memberSet: memberSet,
                 isElectable: candidacy.isElectable, campaignsLast: slave.cannotServe || defers,
                 onlyRelaysLog: context.settings.failover.mode == .manual && !isAsked)
         }

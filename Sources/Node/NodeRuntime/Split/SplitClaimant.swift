@@ -15,14 +15,11 @@ import SystemIO
 @LoopActor final class SplitClaimant {
     private static let drainMsMax: Int = 2000
     private static let drainCheckMs: Int = 20
-    /// A master of release 0.2.0 counts as working once it has claimed to lead for this many election timeouts.
-    private static let steadyTimeouts: Int = 3
 
     private let party: SplitParty
     /// The client loops read `delaysWrites` while they are created, so they are looked up later.
     private let clientLoops: @LoopActor () -> ClientLoops
     private var nodesBeingAsked: Set<NodeID> = []
-    private var rivalTenures: [NodeID: Tenure] = [:]
     /// The nodes that neither join nor make this side give way, each with the reason.
     private var standoffs: [NodeID: String] = [:]
     private var isRecordingUnwritten: Bool = false
@@ -53,14 +50,8 @@ import SystemIO
 
     private func ask(_ id: NodeID, done: @escaping @LoopActor () -> Void) {
         elections.sendRequestToAnySide(id, .peerStatus) { [self] replies in
-            guard let replies, replies.peerStatus != nil || isUnknown(in: replies.memberList), let claim = party.claim,
-                let split = context.splitSide.split
-            else {
+            guard let replies, replies.peerStatus != nil || isUnknown(in: replies.memberList), let claim = party.claim else {
                 standoffs[id] = nil
-                return done()
-            }
-            if let status = replies.peerStatus, replies.side == nil {
-                carryOut(earlierReleaseVerdict(status, claim, split), of: id, claim, epoch: status.epoch, history: nil, replies.memberList)
                 return done()
             }
             elections.sendRequestToAnySide(id, .claim(claim, memberList: context.membership.text)) { [self] replies in
@@ -78,22 +69,10 @@ import SystemIO
     private func isUnknown(in listText: String?) -> Bool {
         guard let list = listText.flatMap(Membership.parse) else { return false }
         let uuid: String = context.identity.uuid
-        return !list.configuration.members.contains { $0.uuid == uuid } && !list.removedMembers.contains { $0.uuid == uuid }
+        return !list.memberSet.members.contains { $0.uuid == uuid } && !list.removedMembers.contains { $0.uuid == uuid }
     }
 
-    private func earlierReleaseVerdict(_ status: PeerStatus, _ claim: SplitClaim, _ split: Split) -> SplitVerdict {
-        let nowMs: Int = EventLoop.nowMs()
-        let timeoutMs: Int = elections.electionTimeoutMs
-        if status.isLeader { rivalTenures[status.id, default: Tenure(electionTimeoutMs: timeoutMs)].served(in: status.epoch, nowMs: nowMs) }
-        let ledMs: Int = rivalTenures[status.id]?.servedMs(nowMs: nowMs) ?? 0
-        // Without automatic failover, that master would not be elected again after this node's epoch has deposed it.
-        let mayLeadAgain: Bool = context.membership.configuration.members.count >= 3 && context.settings.failover.mode == .automatic
-        let verdict: SplitVerdict = status.verdict(on: claim, split, hasLedSteadily: ledMs >= Self.steadyTimeouts * timeoutMs)
-        if mayLeadAgain || verdict != .yield && verdict != .yieldIfUnwritten { return verdict }
-        return claim.lastWrite == nil ? .keepsWrites : status.epoch >= claim.epoch ? .outbid : .join
-    }
-
-    private func carryOut(_ verdict: SplitVerdict, of id: NodeID, _ claim: SplitClaim, epoch: Epoch, history: LogHistory?, _ listText: String?) {
+    private func carryOut(_ verdict: SplitVerdict, of id: NodeID, _ claim: SplitClaim, epoch: Epoch, history: LogHistory, _ listText: String?) {
         guard let master = party.master, master.epoch == claim.epoch, !delaysWrites else { return }
         standoffs[id] = nil
         switch verdict {
@@ -114,7 +93,7 @@ import SystemIO
                     """
                 return
             }
-            let kept: Position = history.flatMap { claim.history.resumePoint(for: $0) } ?? .start
+            let kept: Position = claim.history.resumePoint(for: history) ?? .start
             guard verdict == .yieldIfUnwritten else {
                 party.giveWay(to: id, list: list, losingWritesAfter: kept)
                 return

@@ -72,13 +72,13 @@ import PeerTransport
 
     /// Returns no rows if this node can't answer now.
     func answer(_ claim: SplitClaim, listText: String, from id: NodeID, uuid: String) -> [ElectionReply] {
-        guard let list = Membership.parse(listText), let split = list.split, list.configuration.member(id)?.uuid == uuid else { return [] }
+        guard let list = Membership.parse(listText), let split = list.split, list.memberSet.member(id)?.uuid == uuid else { return [] }
         let listError: MemberListError? = list.validationError(for: context.identity)
         if case .ownOfOtherKind(_, listedAsWitness: false)? = listError { droppingClaim = (id, EventLoop.nowMs()) }
         guard listError == nil, split.id != context.directory.state.undonePromotion, let history = party.history else { return [] }
         let verdict: SplitVerdict = decide(claim, split, list, history, from: id)
         refusedClaim = verdict == .keepsWrites ? (id, EventLoop.nowMs()) : nil
-        return [.verdict(verdict, history), .epoch(elections.epoch), .memberList(context.membership.text)]
+        return [.verdict(verdict, history: history), .epoch(elections.epoch), .memberList(context.membership.text)]
     }
 
     private func recentMaster(_ claim: (master: NodeID, atMs: Int)?) -> NodeID? {
@@ -102,7 +102,7 @@ import PeerTransport
     private func role(toward claimant: NodeID) -> ExcludedNode.Role {
         guard let master = party.master else { return .follower(leader: elections.lastLeader.id, silentMs: elections.lastLeader.silentMs) }
         // In a cluster of two voters, the master can be elected again with the vote of the node that gives way.
-        let needsNoOther: Bool = context.membership.configuration.voters.count == 2 && master.commitGate.requiredCopies == 1
+        let needsNoOther: Bool = context.membership.memberSet.voters.count == 2 && master.commitGate.requiredCopies == 1
         let rival: Split? = context.splitSide.excludes(claimant) ? context.splitSide.split : nil
         return .leader(
             ExcludedNode.Leader(

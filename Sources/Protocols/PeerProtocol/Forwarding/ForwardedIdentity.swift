@@ -7,13 +7,13 @@ package struct ForwardedIdentity: Equatable, Sendable {
     package let id: SessionID
     package let isBoundToMaster: Bool
     package let lastInsertID: UInt64
-    /// The slave's level. The two last fields are sent from `ForwardingLevel.checkedReplay` on.
+    /// The slave's level.
     package var level: ForwardingLevel
     /// Whether an earlier connection of the session may have advanced a sequence.
     package var mayHaveLostSequenceValues: Bool
 
     package init(
-        id: SessionID, isBoundToMaster: Bool, lastInsertID: UInt64, level: ForwardingLevel = .runOptions, mayHaveLostSequenceValues: Bool = false
+        id: SessionID, isBoundToMaster: Bool, lastInsertID: UInt64, level: ForwardingLevel = .current, mayHaveLostSequenceValues: Bool = false
     ) {
         self.id = id
         self.isBoundToMaster = isBoundToMaster
@@ -27,7 +27,7 @@ package struct ForwardedIdentity: Equatable, Sendable {
         bytes.append(littleEndian: id.rawValue)
         bytes.append(isBoundToMaster ? 1 : 0)
         bytes.append(littleEndian: lastInsertID)
-        return level < .checkedReplay ? bytes : bytes + [level.rawValue, mayHaveLostSequenceValues ? 1 : 0]
+        return bytes + [level.rawValue, mayHaveLostSequenceValues ? 1 : 0]
     }
 }
 
@@ -36,8 +36,7 @@ extension ForwardedIdentity {
     init?(_ reader: inout PayloadReader) throws(TruncatedPayloadError) {
         guard let id = SessionID(try reader.integer(UInt32.self)) else { return nil }
         self.init(id: id, isBoundToMaster: try reader.integer(UInt8.self) != 0, lastInsertID: try reader.integer(UInt64.self))
-        guard !reader.unreadBytes.isEmpty else { return }
-        level = max(.checkedReplay, ForwardingLevel(rawValue: try reader.integer(UInt8.self)) ?? .current)
+        level = ForwardingLevel(rawValue: try reader.integer(UInt8.self)) ?? .current
         mayHaveLostSequenceValues = try reader.integer(UInt8.self) != 0
     }
 }

@@ -17,7 +17,7 @@ package enum ForwardedReply {
 
     case column(ColumnDefinition, isLast: Bool)
     case row(UnsafeRawBufferPointer)
-    /// The bytes of `RowPackets`. `ForwardingVersion.text` does not have this part.
+    /// The bytes of `RowPackets`.
     case rows(UnsafeRawBufferPointer)
     case rowPiece(PayloadChunk)
     indirect case prepared(PreparedStatement)
@@ -38,7 +38,7 @@ package enum ForwardedReply {
     case sessionBegan(MasterTerm?)
 
     /// Returns nil if the packet is malformed or of an unknown kind.
-    package init?(_ payload: UnsafeRawBufferPointer, _ version: ForwardingVersion) {
+    package init?(_ payload: UnsafeRawBufferPointer) {
         guard let kind = payload.first.flatMap(Kind.init) else { return nil }
         let rest = UnsafeRawBufferPointer(rebasing: payload[1...])
         var reader = PayloadReader(rest)
@@ -53,8 +53,8 @@ package enum ForwardedReply {
             case .sessionBegan: self = .sessionBegan(rest.isEmpty ? nil : MasterTerm(rawValue: try reader.integer(UInt64.self)))
             case .progress: self = .progress([UInt8](rest))
             case .prepared: self = .prepared(try PreparedStatement(&reader))
-            case .ended: self = .ended(try ResultEnd(&reader, version))
-            case .announcedResult: self = .announcedResult(try ResultEnd(&reader, version))
+            case .ended: self = .ended(try ResultEnd(&reader))
+            case .announcedResult: self = .announcedResult(try ResultEnd(&reader))
             case .failed:
                 guard let error = try ReplyError(&reader) else { return nil }
                 self = .failed(error)
@@ -71,11 +71,11 @@ package enum ForwardedReply {
     }
 
     /// Appends the part as the master sends it.
-    package func encode(_ version: ForwardingVersion, sequence: inout UInt8, into output: inout [UInt8]) {
-        PacketWriter.frame(sequence: &sequence, into: &output) { encodeFrame(version, into: &$0) }
+    package func encode(sequence: inout UInt8, into output: inout [UInt8]) {
+        PacketWriter.frame(sequence: &sequence, into: &output) { encodeFrame(into: &$0) }
     }
 
-    private func encodeFrame(_ version: ForwardingVersion, into frame: inout [UInt8]) {
+    private func encodeFrame(into frame: inout [UInt8]) {
         frame.append(kind.rawValue)
         switch self {
         case .column(let column, _): column.payload.withUnsafeBytes { frame.append(bytes: $0) }
@@ -83,7 +83,7 @@ package enum ForwardedReply {
         case .rowPiece(let piece): frame += piece.forwardingBytes
         case .prepared(let statement): frame += statement.forwardingBytes
         case .wantsFile(let bytes), .progress(let bytes), .authChallenge(let bytes): frame += bytes
-        case .ended(let end), .announcedResult(let end): end.encode(version, into: &frame)
+        case .ended(let end), .announcedResult(let end): end.encode(into: &frame)
         case .sessionBegan(let term): if let term { frame.append(littleEndian: term.rawValue) }
         case .failed(let error): frame += error.forwardingBytes
         case .done(let fields): frame += fields.flatMap(\.forwardingBytes)
@@ -166,14 +166,14 @@ extension PreparedStatement {
 extension ResultEnd {
     private enum PositionTag { static let none: UInt8 = 0, start: UInt8 = 1, gtid: UInt8 = 2 }
 
-    fileprivate init(_ reader: inout PayloadReader, _ version: ForwardingVersion) throws(TruncatedPayloadError) {
+    fileprivate init(_ reader: inout PayloadReader) throws(TruncatedPayloadError) {
         self.init()
         affectedRows = try reader.lengthEncodedInteger()
         insertID = try reader.lengthEncodedInteger()
         warningCount = try reader.lengthEncodedInteger()
         status = ServerStatus(rawValue: try reader.integer(UInt16.self))
         hasMoreResults = try reader.integer(UInt8.self) != 0
-        position = version == .text ? try ReleasedPosition.read(&reader) : try Self.readPosition(&reader)
+        position = try Self.readPosition(&reader)
         let message: UnsafeRawBufferPointer = try reader.lengthEncodedString()
         if !message.isEmpty { infoMessage = [UInt8](message) }
         if !reader.unreadBytes.isEmpty { sessionTrackingData = [UInt8](reader.unreadBytes) }
@@ -190,13 +190,13 @@ extension ResultEnd {
         }
     }
 
-    fileprivate func encode(_ version: ForwardingVersion, into frame: inout [UInt8]) {
+    fileprivate func encode(into frame: inout [UInt8]) {
         frame.append(lengthEncoded: affectedRows)
         frame.append(lengthEncoded: insertID)
         frame.append(lengthEncoded: warningCount)
         frame.append(littleEndian: (status ?? .autocommit).rawValue)
         frame.append(hasMoreResults ? 1 : 0)
-        if version == .text { ReleasedPosition.append(position, to: &frame) } else { encodePosition(into: &frame) }
+        encodePosition(into: &frame)
         frame.append(lengthEncoded: infoMessage)
         if !sessionTrackingData.isEmpty { frame += sessionTrackingData }
     }

@@ -107,19 +107,16 @@ package enum ForwardedRequest: Equatable, Sendable {
         guard reader.remainingText.allSatisfy({ $0.isASCII && ($0.isLetter || $0.isNumber || $0 == "_") }) else { return nil }
         var options: LoginOptions = LoginOptions(
             countsFoundRows: flags & 1 != 0, sendsFiles: flags & 2 != 0, collation: reader.unreadBytes.isEmpty ? nil : reader.remainingText)
-        options.ignoresSpace = flags & 4 != 0
+        (options.ignoresSpace, options.isInteractive) = (flags & 4 != 0, flags & 8 != 0)
         return .loginOptions(options, isDriver: isDriver)
     }
 
     // MARK: Encoding
 
     /// Appends the request as a slave sends it.
-    package func encode(_ version: ForwardingVersion, into output: inout [UInt8]) {
+    package func encode(into output: inout [UInt8]) {
         var sequence: UInt8 = 0
-        switch version {
-        case .frames: PacketWriter.frame(sequence: &sequence, into: &output) { encodeFrame(into: &$0) }
-        case .text: output += releasedLine
-        }
+        PacketWriter.frame(sequence: &sequence, into: &output) { encodeFrame(into: &$0) }
     }
 
     func encodeFrame(into frame: inout [UInt8]) {
@@ -130,7 +127,9 @@ package enum ForwardedRequest: Equatable, Sendable {
         switch self {
         case .statement(let sql, let form): Self.encode(sql, form, into: &frame)
         case .loginOptions(let options, let isDriver):
-            let flags: UInt8 = (options.countsFoundRows ? 1 : 0) | (options.allowsLocalInfile ? 2 : 0) | (options.ignoresSpace ? 4 : 0)
+            let flags: UInt8 =
+                (options.countsFoundRows ? 1 : 0) | (options.allowsLocalInfile ? 2 : 0) | (options.ignoresSpace ? 4 : 0)
+                | (options.isInteractive ? 8 : 0)
             frame += [Kind.loginOptions.rawValue, flags, isDriver ? 1 : 0] + (options.collation ?? "").utf8
         case .login(let bytes): frame += [Kind.login.rawValue] + bytes
         case .relayedLogin(let login):

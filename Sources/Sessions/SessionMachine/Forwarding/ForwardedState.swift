@@ -60,7 +60,6 @@ package struct ForwardedState {
 
 /// The state that the master reports at the end of each reply.
 package struct MasterSessionReport: Equatable {
-    /// A master of release 0.1.0 does not report these.
     package struct Details: Equatable {
         /// Whether the session has variables whose values cannot be copied.
         package var hasUncopiedVariables: Bool
@@ -69,7 +68,6 @@ package struct MasterSessionReport: Equatable {
         package var settings: [SessionSetting]
 
         package var values: PinnedValues
-        /// A master of release 0.2.0 does not report these.
         package var writes: TransactionWrites?
         package var partialEffects: PartialEffects?
 

@@ -1,11 +1,7 @@
 /// The additions to the forwarding protocol that a node understands. Each level includes the earlier ones.
 package enum ForwardingLevel: UInt8, Comparable, Sendable {
-    case statements
-    /// Release 0.2.0 has the session's identity and `RunOptions`.
-    case runOptions
-    /// From release 0.3.0 on, a master checks whether an insert ID may be pinned and accepts an ID with its COMMIT, and a slave accepts user
-    /// variables before a switchover.
-    case checkedReplay
+    /// The level of release 0.3.0.
+    case checkedReplay = 2
     /// From release 0.4.0 on, a master fences every ID whose outcome was asked for, checks that a pinned insert ID is still unused, and says
     /// whether names lead to a non-transactional table. Both sides exchange a database's name in UTF-8 if it is not ASCII.
     case fencedRecovery

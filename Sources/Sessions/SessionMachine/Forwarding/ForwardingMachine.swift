@@ -119,7 +119,7 @@ package struct ForwardingMachine {
     /// The details of the last report, until `statementEnded` applies them.
     private var reportedDetails: MasterSessionReport.Details?
     private var hasLostNamedLocks = false
-    package private(set) var masterLevel: ForwardingLevel = .statements
+    package private(set) var masterLevel: ForwardingLevel = .checkedReplay
     /// The term in which the master has accepted the connection.
     private(set) var masterTerm: MasterTerm?
     /// A master that has refused an ID with its COMMIT will probably do so again, so the connection then does without.
@@ -129,7 +129,6 @@ package struct ForwardingMachine {
     /// Whether the last statement was lost on its way, so that it may have run.
     private(set) var mayHaveRunLostStatement: Bool = false
 
-    private var acceptsOptions: Bool { masterLevel >= .runOptions }
     /// The state that the client believes it has on the master, including any whose loss it has yet to learn of.
     var believedPins: PinReasons { session.isLossUnreported ? session.pins.union(unrecordedLostPins) : session.pins }
     /// Whether the master may be running the client's request.
@@ -205,6 +204,7 @@ package struct ForwardingMachine {
             return []
         }
         let actions: [Action] = step.isReplyRelayed && exchange.isInterrupted ? [.send(step), .sendInterrupt] : [.send(step)]
+        if case .greeting = step { return actions }
         guard !exchange.options.isEmpty else { return actions }
         var options: RunOptions = exchange.options
         guard case .statement(let statement) = step else { return announcement + actions }
@@ -217,14 +217,12 @@ package struct ForwardingMachine {
             options.pinnedValues?.insertID = 0
             options.pinnedValues?.term = nil
         }
-        if acceptsOptions { return [.sendOptions(options)] + actions }
-        exchange.options = RunOptions()
-        return options.isRepetition || options.pinnedValues != nil ? finishExchange(.rejected(.masterConnectionLost)) : actions
+        return [.sendOptions(options)] + actions
     }
 
     /// The master delays other sessions' inserts during every step of a replay.
     private var announcement: [Action] {
-        exchange.options.pinnedValues != nil && acceptsOptions ? [.sendOptions(RunOptions(pinnedValues: PinnedValues()))] : []
+        exchange.options.pinnedValues != nil ? [.sendOptions(RunOptions(pinnedValues: PinnedValues()))] : []
     }
 
     /// Call this when the first step of a new session has been sent. The client's own request waits for the replies to all these steps.
@@ -258,7 +256,7 @@ package struct ForwardingMachine {
     }
 
     /// Returns nil if no greeting was sent, which is a protocol violation.
-    package mutating func greetingAccepted(level: ForwardingLevel = .statements, term: MasterTerm? = nil) -> [Action]? {
+    package mutating func greetingAccepted(level: ForwardingLevel = .checkedReplay, term: MasterTerm? = nil) -> [Action]? {
         guard case .greeting? = exchange.steps.first else { return nil }
         if !exchange.isConnectionReused { adopt(level) }
         replayProgress.recordSuccess(.greeting)
@@ -269,10 +267,10 @@ package struct ForwardingMachine {
 
     private mutating func adopt(_ level: ForwardingLevel) {
         masterLevel = level
-        sendsIDWithCommit = level >= .checkedReplay
+        sendsIDWithCommit = true
         // A login resets the session on the master, so the identity follows it.
         let index = if case .login? = exchange.steps.dropFirst().first { 2 } else { 1 }
-        if acceptsOptions { exchange.steps.insert(.identity, at: index) }
+        exchange.steps.insert(.identity, at: index)
     }
 
     /// Decides what to do with one part of a reply. `end` is nil if more parts follow.
@@ -453,7 +451,7 @@ package struct ForwardingMachine {
     private mutating func replaceStaleConnection() -> [Action] {
         exchange.steps.removeAll { if case .identity = $0 { true } else { false } }
         (exchange.isConnectionReused, exchange.sentAheadCount) = (false, 0)
-        (connectionPhase, masterLevel, sendsIDWithCommit) = (.connecting, .statements, false)
+        (connectionPhase, masterLevel, sendsIDWithCommit) = (.connecting, .checkedReplay, false)
         return [.disconnect, .closeIdleConnections, .connect]
     }
 
@@ -479,7 +477,7 @@ package struct ForwardingMachine {
         connectionPhase = .closed
         replayProgress = ReplayProgress()
         reportedDetails = nil
-        masterLevel = .statements
+        masterLevel = .checkedReplay
         sendsIDWithCommit = false
         session.connectionClosed()
     }

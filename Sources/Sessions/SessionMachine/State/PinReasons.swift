@@ -24,8 +24,6 @@
     package static let cursors = PinReasons(rawValue: 4096)
     /// The node cannot repeat the session's login on another connection.
     package static let unrepeatableLogin = PinReasons(rawValue: 8192)
-    /// The client has read the database connection's ID. Only a master of release 0.1.0 reports this.
-    package static let knownConnectionID = PinReasons(rawValue: 16384)
     /// SET TRANSACTION has set the characteristics of a transaction that has not ended yet.
     package static let nextTransaction = PinReasons(rawValue: 32768)
 

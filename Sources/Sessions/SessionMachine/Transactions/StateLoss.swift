@@ -15,7 +15,7 @@ struct StateLoss {
 
     /// The kinds of state that a client can do without, or restores by itself.
     static let replaceablePins: PinReasons = [
-        .transaction, .autocommitOff, .lastValues, .cursors, .knownConnectionID, .nextTransaction,
+        .transaction, .autocommitOff, .lastValues, .cursors, .nextTransaction,
     ]
 
     /// Whether a transaction was open or about to begin, so that the client must end it.

@@ -257,8 +257,11 @@ final class SessionConnection {
         pinnedConnection?.query(Statement.autocommitOffSQL) { [weak pinnedConnection] in if case .failure = $0 { pinnedConnection?.close() } }
     }
 
-    /// The server closes a connection that has been idle for a `wait_timeout` that the session has set.
-    func keepAlive() { if lease == nil, let pinnedConnection, pinnedConnection.session.variables["wait_timeout"] != nil { pinnedConnection.ping() } }
+    /// The server closes a connection that has been idle for a `wait_timeout` that the session or the server has set.
+    func keepAlive() {
+        guard lease == nil, let pinnedConnection else { return }
+        if pinnedConnection.session.variables["wait_timeout"] != nil || scope.serverIdleLimitMs != nil { pinnedConnection.ping() }
+    }
 
     func releaseDiagnosticsConnection() { if let connection = diagnosticsConnection.take() { environment.pool.release(connection) } }
 

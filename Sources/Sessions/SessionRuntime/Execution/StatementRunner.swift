@@ -398,8 +398,8 @@ struct StatementRunner {
         // Only success proves that the client has the privilege for each assignment.
         let hasAssigned = statement.statement.form.executesStatement && (try? end.get()) != nil
         let assignments = hasAssigned ? kind.globalAssignments : []
-        environment.callDelegate {
-            $0.serverStateChanged(assignments, $1)
+        environment.callDelegate { [author = scope.identity.auditName] in
+            $0.serverStateChanged(assignments, by: author, $1)
         } done: { (error: ReplyError?) in
             guard lease.isActive else { return }
             if let error { return failAfterExecution(statement, error, stream, lease) }

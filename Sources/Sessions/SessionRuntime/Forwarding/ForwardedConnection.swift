@@ -29,7 +29,6 @@ final class ForwardedConnection: ChannelHandler, FileReceiver {
     var owner: (any ForwardedConnectionOwner)?
     private var packetReader = PacketReader(payloadBytesMax: ForwardedReply.partBytesMax)
     private var partialGreetingLine: [UInt8]? = []
-    private(set) var version: ForwardingVersion = .frames
     /// Nil until the master has accepted the first greeting.
     var level: ForwardingLevel?
     /// Whether the parts that arrive belong to a session that has ended.
@@ -56,13 +55,11 @@ final class ForwardedConnection: ChannelHandler, FileReceiver {
         send(.endSession)
     }
 
-    func greet(as node: NodeFacts, _ version: ForwardingVersion) {
-        self.version = version
-        partialGreetingLine = []
-        channel.write(node.gateway.map { ForwardingGreeting.line(fromGateway: $0.instance) } ?? ForwardingGreeting.line(from: node.id, version))
+    func greet(as node: NodeFacts) {
+        channel.write(node.gateway.map { ForwardingGreeting.line(fromGateway: $0.instance) } ?? ForwardingGreeting.line(from: node.id))
     }
 
-    func send(_ request: ForwardedRequest) { channel.write { request.encode(version, into: &$0) } }
+    func send(_ request: ForwardedRequest) { channel.write { request.encode(into: &$0) } }
     func send(file bytes: [UInt8]) { send(.filePart(bytes)) }
     var isSendBufferFull: Bool { channel.isOutputFull }
     func pauseReading() { channel.pauseReading() }
@@ -95,7 +92,7 @@ final class ForwardedConnection: ChannelHandler, FileReceiver {
     }
 
     private func deliverReplyPart(_ payload: UnsafeRawBufferPointer) -> Bool {
-        guard let part = ForwardedReply(payload, version) else { return false }
+        guard let part = ForwardedReply(payload) else { return false }
         if case .sessionBegan = part { isBetweenSessions = false }
         if !isBetweenSessions { owner?.received(part) }
         return true

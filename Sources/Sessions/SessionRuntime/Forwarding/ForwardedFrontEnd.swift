@@ -108,10 +108,10 @@ final class ForwardedFrontEnd: ChannelHandler, FrontEnd, IterationEndWork {
         service.idleFrontEnds.remove(self)
         let environment: SessionEnvironment = service.environment
         guard case .beginSession? = request, service.hasFreeSlot, !environment.conditions.isStopping else { return channel.close() }
-        replies = ForwardedReplies(channel, .frames)
+        replies = ForwardedReplies(channel)
         let new: ClientSession = service.newSession(self, replies)
         session = new
-        do throws(ReplyError) { _ = try new.admit(origin, version: ForwardingVersion.frames.rawValue, over: channel) } catch {
+        do throws(ReplyError) { try new.admit(origin, version: ForwardingGreeting.version, over: channel) } catch {
             return channel.close()
         }
         new.beginForwarding(to: replies)

@@ -148,7 +148,7 @@ final class ForwardingExecutor: StatementExecutor, ForwardedConnectionOwner {
         func run(_ sql: [UInt8]) { connection.send(.statement(sql, .text)) }
         switch step {
         case .statement(let statement): connection.send(.statement(statement.sql, statement.form))
-        case .greeting: if connection.level == nil { connection.greet(as: environment.node, .frames) } else { connection.send(.beginSession) }
+        case .greeting: if connection.level == nil { connection.greet(as: environment.node) } else { connection.send(.beginSession) }
         case .login:
             if let login = scope.gatewayLogin { return connection.send(.relayedLogin(login.request)) }
             let secret = environment.sharedState.encryption.secret(to: environment.node.masterAddress?.description ?? "")
@@ -161,7 +161,7 @@ final class ForwardingExecutor: StatementExecutor, ForwardedConnectionOwner {
         case .identity:
             let identity = ForwardedIdentity(
                 id: scope.id, isBoundToMaster: scope.state.isBoundToMaster, lastInsertID: scope.localState.lastInsertID,
-                level: connection.version == .frames ? .current : .runOptions, mayHaveLostSequenceValues: scope.localState.sequenceValues.mayExist)
+                mayHaveLostSequenceValues: scope.localState.sequenceValues.mayExist)
             connection.send(.identity(identity))
         case .beginSnapshot: run(Array("START TRANSACTION WITH CONSISTENT SNAPSHOT".utf8))
         case .setting(let sql, _): run(sql)
@@ -179,18 +179,15 @@ final class ForwardingExecutor: StatementExecutor, ForwardedConnectionOwner {
 
     func receivedGreetingReply(_ line: [UInt8]) {
         guard let connection else { return }
-        if connection.version == .frames, !environment.conditions.isGateway, ForwardingGreeting.refusesVersion(line) {
-            return connection.greet(as: environment.node, .text)
-        }
-        if let problem = ForwardingGreeting.rejectionReason(in: line, from: dialedMasterAddress?.description ?? "-", environment.node.configuration) {
+        if let problem = ForwardingGreeting.rejectionReason(in: line, from: dialedMasterAddress?.description ?? "-", environment.node.memberSet) {
             return reportConnectionLoss(problem)
         }
-        connection.level = ForwardingGreeting.level(line, connection.version)
+        connection.level = ForwardingGreeting.level(line)
         sessionBegan(in: ForwardingGreeting.term(line))
     }
 
     private func sessionBegan(in term: MasterTerm?) {
-        let actions = scope.state.forwarding.greetingAccepted(level: connection?.level ?? .statements, term: term)
+        let actions = scope.state.forwarding.greetingAccepted(level: connection?.level ?? .checkedReplay, term: term)
         if let actions { perform(actions) } else { protocolViolated() }
     }
 

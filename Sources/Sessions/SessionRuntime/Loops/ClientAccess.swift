@@ -20,9 +20,12 @@ package import NodeCore
     /// The variables with which sessions begin, for gateways.
     package private(set) var defaultVariables: [String: String] = [:]
 
+    /// The `sql_mode` that sessions keep until the database restarts, because the new one parses SQL differently.
+    package private(set) var formerSQLMode: String?
+
     /// - Parameter facts: returns the node's current state.
     package init(
-        _ context: NodeContext, on threads: ClientThreads, delegate: any SessionDelegate, admin: any AdminHandler,
+        _ context: NodeContext, on threads: ClientThreads, host: any SessionHost, admin: any AdminHandler,
         facts: @escaping @LoopActor () -> NodeFacts
     ) {
         self.context = context
@@ -33,7 +36,7 @@ package import NodeCore
             mayHaveTemporaryIndex: context.database.mayHaveTemporaryIndex, hasRecentReaders: context.database.hasRecentReaders,
             pendingDDL: context.database.pendingDDL, schema: context.database.schema.shared)
         outcomeMaintenance = OutcomeMaintenance(context, sharedState.outcomes) { facts().writeRefusal != nil || facts().delaysWrites }
-        loops = ClientLoops(context.loop, context.log, sharedState, on: threads, delegate: delegate, admin: admin, facts: facts)
+        loops = ClientLoops(context.loop, context.log, sharedState, on: threads, host: host, admin: admin, facts: facts)
         context.database.control.linkedConnections += [context.database.positionConnection, loops.privilegeWatch.connection]
     }
 
@@ -51,7 +54,9 @@ package import NodeCore
     package func reloadDefaults(allowsNewParsing: Bool, _ done: @escaping @LoopActor (Bool) -> Void) {
         let old = defaults
         loadDefaults { [self] error in
-            if error == nil, !allowsNewParsing { defaults = old.updated(by: defaults) }
+            if error == nil, !allowsNewParsing, case let kept = old.updated(by: defaults), kept != defaults {
+                (defaults, formerSQLMode) = (kept, kept.sqlMode)
+            }
             done(defaults != old)
         }
     }
@@ -61,7 +66,7 @@ package import NodeCore
         context.database.control.query(SessionDefaults.defaultsQuery) { [self] result in
             switch result {
             case .success(let found):
-                defaults = SessionDefaults(found)
+                (defaults, formerSQLMode) = (SessionDefaults(found), nil)
                 done(nil)
             case .failure(let error): done(error)
             }
@@ -72,15 +77,16 @@ package import NodeCore
     package func openDatabase() {
         let settings = context.settings
         // Every connection gets the same setup, so that the server parses SQL as the gate does.
-        var setup = [defaults.connectionSetupSQL(statementMs: settings.limits.statementTimeoutMs, waitTimeoutS: DatabaseServer.waitTimeoutS)]
+        var setup = [defaults.connectionSetupSQL(statementMs: settings.limits.statementTimeoutMs)]
         // The gate already refuses writes on a slave. This blocks any that it misses, whatever the account's privileges are.
         if currentFacts().statementRole == .slave { setup.append("SET SESSION TRANSACTION READ ONLY") }
         if sequenceKeeper == nil { loops.sharedState.sequences.beginRun(nowNs: EventLoop.nowNanoseconds()) }
         if currentFacts().statementRole == .master, sequenceKeeper == nil, context.database.isPrivate {
             sequenceKeeper = context.adminTarget.map { SequenceKeeper(context, loops.sharedState, $0) }
         }
-        let target = context.database.server?.clientTarget(
+        var target = context.database.server?.clientTarget(
             setup: setup, multiStatements: settings.session.allowsMultiStatements || settings.mysql.allowsMultiStatements)
+        target?.keepsAccountLimits = settings.authentication == .accounts
         let database = ClientDatabase(
             target: target, defaults: defaults, administratorAccount: context.database.server?.administratorLogin,
             grantingAccount: context.database.server?.grantingLogin)

@@ -34,7 +34,7 @@ package actor ClientLoop {
     /// The actor runs on `executor`, which may get its event loop later.
     init(_ executor: LoopExecutor) { self.executor = executor }
 
-    func startService(_ loop: sending EventLoop, _ common: SharedClientState, _ services: NodeServices, _ node: NodeFacts, log: NodeLog) {
+    func startService(_ loop: sending EventLoop, _ common: SharedClientState, _ services: HostServices, _ node: NodeFacts, log: NodeLog) {
         service = ClientService(SessionEnvironment(loop, common, services, node, log: log, meter: meter))
     }
 

@@ -34,7 +34,7 @@ import Telemetry
 
     /// - Parameter facts: returns the node's current state.
     package init(
-        _ loop: EventLoop, _ log: NodeLog, _ sharedState: SharedClientState, on threads: ClientThreads, delegate: any SessionDelegate,
+        _ loop: EventLoop, _ log: NodeLog, _ sharedState: SharedClientState, on threads: ClientThreads, host: any SessionHost,
         admin: any AdminHandler, facts: @escaping @LoopActor () -> NodeFacts
     ) {
         self.loop = loop
@@ -42,14 +42,14 @@ import Telemetry
         self.sharedState = sharedState
         self.currentFacts = facts
         privilegeWatch = PrivilegeWatch(loop, sharedState.privilegeGeneration)
-        loginQueue = LoginQueue(loop, log, privilegeWatch, sharedState.privilegeGeneration)
+        loginQueue = LoginQueue(loop, log, privilegeWatch, sharedState.privilegeGeneration, clientBudget: sharedState.poolBudget)
         publishedFacts = facts()
         operatorLoop = ClientLoop(LoopActor.executor)
         // This is safe because `operatorLoop` runs on the current loop and thread.
         nonisolated(unsafe) let own = self.loop
         let common = sharedState
         let told = publishedFacts
-        let services = NodeServices(delegate: delegate, logins: loginQueue, admin: admin)
+        let services = HostServices(host: host, delegate: host.sessionDelegate, logins: loginQueue, admin: admin)
         operatorLoop.assumeIsolated { $0.startService(own, common, services, told, log: log) }
         func begin(_ executor: LoopExecutor, _ loop: EventLoop) -> ClientLoop {
             let new = ClientLoop(executor)

@@ -17,6 +17,8 @@ struct SessionDefaults: Equatable {
     let collationID: UInt8
     let collations: HandshakeCollations
     let maxAllowedPacketBytes: Int
+    /// `wait_timeout` and `interactive_timeout`. Each is nil while it has MariaDB's default.
+    let waitTimeoutMs: Int?, interactiveTimeoutMs: Int?
     private let completionType: String
 
     private let readVariables: [String: String]
@@ -37,6 +39,10 @@ struct SessionDefaults: Equatable {
         autocommit = variables.removeValue(forKey: "autocommit") != "OFF"
         collationID = variables.removeValue(forKey: "collation").flatMap { UInt8($0) } ?? 45
         maxAllowedPacketBytes = variables.removeValue(forKey: "max_allowed_packet").flatMap { Int($0) } ?? 0
+        let timeouts: [Int?] = ["wait_timeout", "interactive_timeout"].map { name in
+            variables.removeValue(forKey: name).flatMap { Int32($0) }.flatMap { $0 == LoginOptions.defaultWaitTimeoutS ? nil : Int($0) * 1000 }
+        }
+        (waitTimeoutMs, interactiveTimeoutMs) = (timeouts[0], timeouts[1])
         completionType = variables.removeValue(forKey: "completion_type") ?? "NO_CHAIN"
         variableDefaults = ServerVariableDefaults(variables.filter { !$0.key.hasPrefix(HandshakeCollations.prefix) })
         collations = HandshakeCollations(variables)
@@ -56,7 +62,7 @@ struct SessionDefaults: Equatable {
     static let defaultsQuery: String = {
         let names =
             SessionVariables.namesWithQueriedDefaults + SessionVariables.globalsAffectingDDL.sorted() + [
-                "sql_mode", "autocommit", "max_allowed_packet", "completion_type",
+                "sql_mode", "autocommit", "max_allowed_packet", "completion_type", "wait_timeout", "interactive_timeout",
             ]
         return """
             SELECT LOWER(VARIABLE_NAME) AS name, IF(VARIABLE_SCOPE = 'SESSION ONLY', SESSION_VALUE, GLOBAL_VALUE) AS value \
@@ -79,11 +85,16 @@ struct SessionDefaults: Equatable {
     }
 
     /// Returns the SQL that initializes every connection, so that the server parses SQL as the gate does and reports session state changes.
-    func connectionSetupSQL(statementMs: Int, waitTimeoutS: Int) -> String {
-        """
-        SET SESSION sql_mode='\(sqlMode)', autocommit=1, max_statement_time=\(Double(statementMs) / 1000), wait_timeout=\(waitTimeoutS), \
-        \(TransactionTracker.variable)=STATE, \
-        session_track_schema=1, session_track_state_change=1, session_track_system_variables=\(TrackingSettings.trackedVariables)
-        """
+    ///
+    /// - Parameter statementMs: it applies unless the server or the account has a lower limit.
+    func connectionSetupSQL(statementMs: Int) -> String {
+        let seconds: Double = Double(statementMs) / 1000
+        let limit: String =
+            statementMs == 0 ? "" : "max_statement_time=IF(@@max_statement_time>0, LEAST(@@max_statement_time, \(seconds)), \(seconds)), "
+        return """
+            SET SESSION sql_mode='\(sqlMode)', autocommit=1, \(limit)\(LoginOptions.waitTimeoutSQL(from: "wait_timeout")), \
+            \(TransactionTracker.variable)=STATE, \
+            session_track_schema=1, session_track_state_change=1, session_track_system_variables=\(TrackingSettings.trackedVariables)
+            """
     }
 }

@@ -12,14 +12,20 @@ import SchemaCatalog
 import SessionMachine
 package import StatementGate
 
-/// The requests that sessions make of their node. The delegate runs on the node's loop, so sessions use `SessionEnvironment.callDelegate`.
-@LoopActor package protocol SessionDelegate: AnyObject, Sendable {
-    /// Sends the node's facts to all client loops, if they have changed.
+/// The process in which sessions run: a node or a gateway.
+@LoopActor package protocol SessionHost: AnyObject, Sendable {
+    /// Sends the process's facts to all client loops, if they have changed.
     func publishFacts()
+    /// Nil on a gateway, whose sessions have every statement answered by the master.
+    var sessionDelegate: (any SessionDelegate)? { get }
+}
+
+/// The requests that sessions make of a node with a database. The delegate runs on the node's loop, so sessions use `SessionEnvironment.callDelegate`.
+@LoopActor package protocol SessionDelegate: AnyObject, Sendable {
     /// The reason why clients' statements cannot run now, or nil if they can.
     var notReady: ReplyError? { get }
     /// Replicates the global variables and the events that a client has changed, and reloads the defaults of sessions.
-    func serverStateChanged(_ assignments: [GlobalAssignment], _ done: @escaping @LoopActor @Sendable (ReplyError?) -> Void)
+    func serverStateChanged(_ assignments: [GlobalAssignment], by author: String, _ done: @escaping @LoopActor @Sendable (ReplyError?) -> Void)
     /// Finds the position that a linearizable read must see if it arrives now.
     func confirmedPosition(_ done: @escaping @LoopActor (Result<Position, ReplyError>) -> Void)
     /// Whether the log certainly has another transaction at that position, because a failover rolled the original back.
@@ -48,9 +54,10 @@ package struct RetainedEvents: Sendable {
     }
 }
 
-/// The services on the node's loop that client loops call.
-package struct NodeServices: Sendable {
-    let delegate: any SessionDelegate
+/// The services on the process's main loop that client loops call.
+package struct HostServices: Sendable {
+    let host: any SessionHost
+    let delegate: (any SessionDelegate)?
     let logins: any LoginService
     let admin: any AdminHandler
 }
@@ -82,15 +89,15 @@ package final class SessionEnvironment {
     private(set) var lexicalMode = LexicalMode.standard
     private(set) var conditions = NodeConditions()
     private let nodeView: NodeView
-    private let delegate: any SessionDelegate
+    private let delegate: (any SessionDelegate)?
 
-    init(_ loop: EventLoop, _ common: SharedClientState, _ services: NodeServices, _ facts: NodeFacts, log: NodeLog, meter: LoopMeter = LoopMeter()) {
+    init(_ loop: EventLoop, _ common: SharedClientState, _ services: HostServices, _ facts: NodeFacts, log: NodeLog, meter: LoopMeter = LoopMeter()) {
         self.loop = loop
         self.sharedState = common
         self.log = log
         self.meter = meter
         delegate = services.delegate
-        nodeView = NodeView(loop, facts) { services.delegate.publishFacts() }
+        nodeView = NodeView(loop, facts) { services.host.publishFacts() }
         pool = ConnectionPool(loop, limits: Self.poolLimits(facts.settings), budget: common.poolBudget, rights: common.privilegeGeneration)
         sharedReadLanes = StatementLanes(loop, pool)
         pool.onPrivilegesChanged = { [weak sharedReadLanes] in sharedReadLanes?.retire() }
@@ -102,8 +109,10 @@ package final class SessionEnvironment {
         update(facts)
     }
 
-    private static func poolLimits(_ settings: NodeSettings) -> PoolLimits {
-        PoolLimits(connectionsMax: settings.pool.connectionsMax, idleMs: settings.pool.idleTimeoutMs)
+    /// The pool closes an idle connection before the server would, because a statement could otherwise meet it as it closes.
+    private static func poolLimits(_ settings: NodeSettings, _ defaults: SessionDefaults = SessionDefaults()) -> PoolLimits {
+        let serverMs: Int = min(defaults.waitTimeoutMs ?? .max, defaults.interactiveTimeoutMs ?? .max)
+        return PoolLimits(connectionsMax: settings.pool.connectionsMax, idleMs: min(settings.pool.idleTimeoutMs, serverMs / 2))
     }
 
     // MARK: The node
@@ -126,7 +135,7 @@ package final class SessionEnvironment {
     var commitsWaitForQuorum: Bool { appliedPosition.quorumLimit != nil }
 
     package func update(_ facts: NodeFacts) {
-        if facts.settings != settings { pool.limits = Self.poolLimits(facts.settings) }
+        if facts.settings != settings { pool.limits = Self.poolLimits(facts.settings, defaults) }
         let replay = facts.settings.failover.replay
         conditions.replaysTransactions = replay != .off
         conditions.replaysAutocommitWrites = replay == .all
@@ -155,11 +164,12 @@ package final class SessionEnvironment {
         conditions.servesReads = facts.servesReads
     }
 
-    /// Runs `request` on the node's loop, and `done` on this one.
+    /// Runs `request` on the node's loop, and `done` on this one. Only a session that uses the local database may call this.
     func callDelegate<Value: Sendable>(
         _ request: @escaping @LoopActor @Sendable (any SessionDelegate, @escaping NodeView.Reply<Value>) -> Void, done: @escaping (Value) -> Void
     ) {
-        nodeView.callOnNodeLoop({ [delegate] in request(delegate, $0) }, done: done)
+        guard let delegate else { return assertionFailure("a gateway has no database to ask") }
+        nodeView.callOnNodeLoop({ request(delegate, $0) }, done: done)
     }
 
     /// Records that a client's statement committed on this node, so that any read that follows its reply sees it.
@@ -175,6 +185,7 @@ package final class SessionEnvironment {
     func use(_ new: ClientDatabase) {
         database = new
         defaults = new.defaults
+        pool.limits = Self.poolLimits(settings, defaults)
         clientAccount = new.target?.account ?? clientAccount
         lexicalMode = defaults.lexicalMode
         conditions.defaultAutocommit = defaults.autocommit

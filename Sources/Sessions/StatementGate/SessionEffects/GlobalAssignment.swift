@@ -1,4 +1,4 @@
-/// One `name = value` of a SET GLOBAL. It becomes a cluster setting unless the variable belongs to one node.
+/// One `name = value` of a SET GLOBAL. The cluster stores it unless the variable belongs to one node.
 package struct GlobalAssignment: Sendable, Equatable {
     /// These variables depend on the machine, or trigger an action instead of holding a setting.
     package static let perNodeNames: [String] = [

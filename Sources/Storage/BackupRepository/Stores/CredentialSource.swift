@@ -1,5 +1,6 @@
 package import BlockingClient
 import ClusterModel
+import JSONCoding
 package import NodeConfig
 import SystemIO
 
@@ -83,7 +84,7 @@ enum CredentialSource: Equatable, Sendable {
             guard request.headers.values.allSatisfy(Self.isOneLine) else {
                 throw OperationFailure("the container's authorization token has several lines")
             }
-            let values: [String: String] = FlatJSON.members(of: try Self.send(request, http).body) ?? [:]
+            let values: [String: String] = JSON.members(of: try Self.send(request, http).body) ?? [:]
             return try Self.keys(["AccessKeyId", "SecretAccessKey", "Token", "Expiration"].map { values[$0] }, from: url)
         }
     }

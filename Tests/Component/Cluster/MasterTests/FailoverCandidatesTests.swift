@@ -15,12 +15,12 @@ import Testing
         SlaveSummary(member: member, state: .streaming, received: at(received), applied: at(applied))
     }
 
-    private func configuration(_ members: [Member]) -> Configuration {
-        Configuration(stamp: ConfigurationStamp(epoch: .first, version: 1), members: [member(1)] + members)
+    private func memberSet(_ members: [Member]) -> MemberSet {
+        MemberSet(stamp: MemberSetStamp(epoch: .first, version: 1), members: [member(1)] + members)
     }
 
     private func candidates(_ slaves: [SlaveSummary], takeoverEnd: Position? = nil) -> FailoverCandidates {
-        FailoverCandidates(master: member(1).id, configuration: configuration(slaves.map(\.member)), slaves: slaves, takeoverEnd: takeoverEnd)
+        FailoverCandidates(master: member(1).id, memberSet: memberSet(slaves.map(\.member)), slaves: slaves, takeoverEnd: takeoverEnd)
     }
 
     @Test func `the longest log wins, and then the most applied`() {
@@ -60,7 +60,7 @@ import Testing
 
     @Test(arguments: [Member.Kind.learner, .voter]) func `a lost voter is replaced only by a voter at its address`(kind: Member.Kind) {
         let successor = member(4, kind, port: 2)
-        let stale = StaleMembers(configuration: configuration([member(2), member(3), successor]), slaves: [slave(successor)])
+        let stale = StaleMembers(memberSet: memberSet([member(2), member(3), successor]), slaves: [slave(successor)])
         #expect(stale.replacement(for: member(2)) == (kind == .voter ? successor : nil))
         #expect(stale.replacement(for: member(3)) == nil)
         #expect(stale.hint(for: member(2).id).contains("node 4 runs at its address") && stale.hint(for: member(3).id).isEmpty)

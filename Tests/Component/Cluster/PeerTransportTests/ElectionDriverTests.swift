@@ -13,14 +13,14 @@ import Testing
 @Suite(.serialized) @LoopActor struct ElectionDriverTests {
     /// Does nothing, and remembers what it was to do.
     private final class Host: ElectionDelegate {
-        let configuration: Configuration
+        let memberSet: MemberSet
         private(set) var led: [Epoch] = []
         private(set) var followed: [NodeID?] = []
         private(set) var kept: [InSyncRecord] = []
 
-        init(_ configuration: Configuration) { self.configuration = configuration }
+        init(_ memberSet: MemberSet) { self.memberSet = memberSet }
 
-        var voterState: VoterState? { VoterState(logEnd: .start, configuration: configuration, isElectable: true) }
+        var voterState: VoterState? { VoterState(logEnd: .start, memberSet: memberSet, isElectable: true) }
         func voterState(isAsked: Bool) -> VoterState? { voterState }
         func epochBegan(_ epoch: Epoch) {}
         func startLeading(_ epoch: Epoch) { led.append(epoch) }
@@ -40,7 +40,7 @@ import Testing
     ) async throws {
         let made = try await TestContext.make(members, change)
         let (host, driver) = try await onLoop { _ in
-            let host = Host(made.context.membership.configuration)
+            let host = Host(made.context.membership.memberSet)
             return (host, ElectionDriver(made.context, for: host, seed: 1))
         }
         try await body(driver, host, made)
@@ -51,7 +51,7 @@ import Testing
     /// What node `number` is told that asks for a vote.
     private func vote(_ driver: ElectionDriver, _ host: Host, for number: UInt32, in epoch: UInt64) async throws -> VoteReply? {
         let id = try node(number)
-        let request = VoteRequest(kind: .vote, epoch: Epoch(rawValue: epoch), logEnd: .start, stamp: host.configuration.stamp)
+        let request = VoteRequest(kind: .vote, epoch: Epoch(rawValue: epoch), logEnd: .start, stamp: host.memberSet.stamp)
         return try await onLoop { _ in
             driver.handleRequest(.vote(request), from: id, uuid: "u\(number)").compactMap { if case .vote(let reply) = $0 { reply } else { nil } }
                 .first
@@ -100,7 +100,7 @@ import Testing
 
     @Test func `another folder under a member's id has no say`() async throws {
         try await withDriver([1, 2, 3]) { driver, host, made in
-            let ask = ElectionRequest.announceLeader(Epoch(rawValue: 9), byForce: false)
+            let ask = ElectionRequest.announceLeader(Epoch(rawValue: 9))
             let master = try node(2)
             let told = try await onLoop { _ in driver.handleRequest(ask, from: master, uuid: "another") }
             #expect(told == [.memberList(made.context.membership.text)])

@@ -20,11 +20,12 @@ import TextProtocol
 @testable import SessionRuntime
 
 /// A node as its clients' sessions see it, on the test's loop and a real database: what it is, the test says.
-@LoopActor final class TestNode: SessionDelegate, LoginService, AdminHandler, PeerConnectionHandler {
+@LoopActor final class TestNode: SessionHost, SessionDelegate, LoginService, AdminHandler, PeerConnectionHandler {
     private(set) var facts: NodeFacts
     private let loop: EventLoop
     private(set) lazy var service = ClientService(
-        SessionEnvironment(loop, common, NodeServices(delegate: self, logins: self, admin: self), facts, log: NodeLog(level: .critical, json: false)))
+        SessionEnvironment(
+            loop, common, HostServices(host: self, delegate: self, logins: self, admin: self), facts, log: NodeLog(level: .critical, json: false)))
     let common: SharedClientState
     private let schema: SchemaReader
     private var listener: Listener?
@@ -50,7 +51,7 @@ import TextProtocol
         let kept = settings
         let schema = try await server.readSchema()
         let node = try await onLoop { TestNode($0, role, kept, schema) }
-        var target = server.target(setup: [defaults.connectionSetupSQL(statementMs: 0, waitTimeoutS: 1000)])
+        var target = server.target(setup: [defaults.connectionSetupSQL(statementMs: 0)])
         if role == .slave { target.setupStatements.append("SET SESSION TRANSACTION READ ONLY") }
         node.service.use(
             ClientDatabase(target: target, defaults: defaults, administratorAccount: TestServer.account, grantingAccount: TestServer.account))
@@ -104,10 +105,13 @@ import TextProtocol
     // MARK: What sessions ask
 
     func publishFacts() {}
+    var sessionDelegate: (any SessionDelegate)? { self }
     func prepareBinlog(_ done: @escaping @LoopActor @Sendable (ReplyError?) -> Void) { done(nil) }
     func retainedEvents(after position: Position) -> RetainedEvents? { nil }
     func listProcesses(_ done: @escaping @LoopActor @Sendable ([[String?]]) -> Void) { done([]) }
-    func serverStateChanged(_ assignments: [GlobalAssignment], _ done: @escaping @LoopActor @Sendable (ReplyError?) -> Void) { done(nil) }
+    func serverStateChanged(_ assignments: [GlobalAssignment], by author: String, _ done: @escaping @LoopActor @Sendable (ReplyError?) -> Void) {
+        done(nil)
+    }
     var notReady: ReplyError? { facts.notReadyError }
     func confirmedPosition(_ done: @escaping @LoopActor (Result<Position, ReplyError>) -> Void) {
         confirmations += 1

@@ -74,7 +74,7 @@ struct JournalDamageTests {
         #expect(LogEnd(state.writtenPosition) < state.acknowledgedLimit.logEnd, "\(what): silently shorter")
         #expect(
             VoterState(
-                logEnd: LogEnd(state.writtenPosition), acknowledged: state.acknowledgedLimit.logEnd, configuration: .unknown, isElectable: true
+                logEnd: LogEnd(state.writtenPosition), acknowledged: state.acknowledgedLimit.logEnd, memberSet: .unknown, isElectable: true
             ).hasLostAckedEntries)
         // The next opening finds it in order, and still knows.
         let again = try open()

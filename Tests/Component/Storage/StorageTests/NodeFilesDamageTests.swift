@@ -98,7 +98,7 @@ import Testing
         let own = NodeIdentity(id: NodeID(rawValue: 1), uuid: "m", isWitness: false)
         try TextFile.replaceChecksummed(path, with: "stamp 1.2\nm 1 h:1 voter\nb 2 h:2 voter\nx 3 h:3 removed\n")
         let whole = File.read(path)
-        #expect(try Membership(path: path, own: own, isExpected: true).configuration.members.count == 2)
+        #expect(try Membership(path: path, own: own, isExpected: true).memberSet.members.count == 2)
         for (what, bytes) in Self.damaged(whole) {
             File.write(bytes, to: path)
             let error = #expect(throws: MembershipFileError.self, "\(what)") { try Membership(path: path, own: own, isExpected: true) }
@@ -107,9 +107,9 @@ import Testing
         unlink(path)
         let error = #expect(throws: MembershipFileError.self) { try Membership(path: path, own: own, isExpected: true) }
         #expect(error?.description.contains("is damaged: it is gone.") == true && error?.description.contains("Copy the file from") == true)
-        #expect(try !Membership(path: path, own: own).configuration.isKnown, "a new node has none")
+        #expect(try !Membership(path: path, own: own).memberSet.isKnown, "a new node has none")
         try TextFile.replace(path + ".wrong", with: "")
-        #expect(try !Membership(path: path, own: own, isExpected: true).configuration.isKnown, "an operator took it away")
+        #expect(try !Membership(path: path, own: own, isExpected: true).memberSet.isKnown, "an operator took it away")
     }
 
     @Test func `a file beyond the limit is an error, not cut`() throws {

@@ -7,7 +7,7 @@ private let timeoutMs = 1000
 /// A node of a cluster of three whose log ends at 1/10, and what is done to it.
 private struct Voter {
     var election: Election
-    var standing = VoterState(logEnd: LogEnd(epoch: epoch(1), sequence: 10), configuration: configuration([1, 2, 3]), isElectable: true)
+    var standing = VoterState(logEnd: LogEnd(epoch: epoch(1), sequence: 10), memberSet: memberSet([1, 2, 3]), isElectable: true)
 
     init(_ number: UInt32 = 1, hard: HardState = .initial) {
         election = Election(own: node(number), hardState: hard, electionTimeoutMs: timeoutMs, seed: UInt64(number), nowMs: 0)
@@ -21,7 +21,7 @@ private struct Voter {
     ) -> [Election.Action] {
         let request = VoteRequest(
             kind: kind, epoch: epoch(asked), logEnd: LogEnd(epoch: epoch(logEnd.0), sequence: logEnd.1),
-            stamp: ConfigurationStamp(epoch: epoch(1), version: version))
+            stamp: MemberSetStamp(epoch: epoch(1), version: version))
         return election.received(request, from: node(candidate), nowMs: nowMs, standing: standing)
     }
 
@@ -47,7 +47,7 @@ private func reply(_ asked: UInt64, _ own: UInt64, _ isGranted: Bool, isPreVote:
 
 private func requests(_ kind: VoteRequest.Kind, _ asked: UInt64, to others: [UInt32] = [2, 3]) -> [Election.Action] {
     let request = VoteRequest(
-        kind: kind, epoch: epoch(asked), logEnd: LogEnd(epoch: epoch(1), sequence: 10), stamp: ConfigurationStamp(epoch: epoch(1), version: 1))
+        kind: kind, epoch: epoch(asked), logEnd: LogEnd(epoch: epoch(1), sequence: 10), stamp: MemberSetStamp(epoch: epoch(1), version: 1))
     return others.map { .send(.voteRequest(request), to: node($0)) }
 }
 
@@ -71,7 +71,7 @@ private func requests(_ kind: VoteRequest.Kind, _ asked: UInt64, to others: [UIn
 
     @Test func `the epoch of the last entry weighs more than its place`() {
         var voter = Voter()
-        voter.standing = VoterState(logEnd: LogEnd(epoch: epoch(3), sequence: 5), configuration: voter.standing.configuration, isElectable: true)
+        voter.standing = VoterState(logEnd: LogEnd(epoch: epoch(3), sequence: 5), memberSet: voter.standing.memberSet, isElectable: true)
         #expect(voter.asked(in: 4, logEnd: (2, 900)).last == reply(4, 4, false))
         #expect(voter.asked(in: 4, logEnd: (3, 5)).last == reply(4, 4, true))
     }
@@ -80,22 +80,22 @@ private func requests(_ kind: VoteRequest.Kind, _ asked: UInt64, to others: [UIn
         var voter = Voter()
         voter.standing = VoterState(
             logEnd: LogEnd(epoch: epoch(1), sequence: 4), acknowledged: LogEnd(epoch: epoch(1), sequence: 10),
-            configuration: voter.standing.configuration, isElectable: true)
+            memberSet: voter.standing.memberSet, isElectable: true)
         #expect(voter.asked(.preVote, logEnd: (1, 9)) == [reply(2, 1, false, isPreVote: true)])
         #expect(voter.asked(logEnd: (1, 9)).last == reply(2, 2, false))
         #expect(voter.asked(by: 3, logEnd: (1, 10)).last == reply(2, 2, true, to: 3))
         #expect(voter.tick(9000) == [])
         voter.standing = VoterState(
-            logEnd: LogEnd(epoch: epoch(1), sequence: 10), acknowledged: .unknown, configuration: voter.standing.configuration, isElectable: true)
+            logEnd: LogEnd(epoch: epoch(1), sequence: 10), acknowledged: .unknown, memberSet: voter.standing.memberSet, isElectable: true)
         #expect(voter.asked(by: 3, in: 3, logEnd: (2, 99)).last == reply(3, 3, false, to: 3), "nobody knows what it acknowledged")
         #expect(voter.tick(19000) == [])
     }
 
     @Test func `an older configuration gets no vote and moves no epoch`() {
         var voter = Voter()
-        voter.standing = VoterState(logEnd: voter.standing.logEnd, configuration: configuration([1, 2, 3], 1, 2), isElectable: true)
+        voter.standing = VoterState(logEnd: voter.standing.logEnd, memberSet: memberSet([1, 2, 3], 1, 2), isElectable: true)
         #expect(
-            voter.asked() == [reply(2, 1, false), .send(.configuration(voter.standing.configuration), to: node(2))], "and it is told the later one")
+            voter.asked() == [reply(2, 1, false), .send(.memberSet(voter.standing.memberSet), to: node(2))], "and it is told the later one")
         #expect(voter.asked(version: 2).last == reply(2, 2, true))
     }
 
@@ -107,7 +107,7 @@ private func requests(_ kind: VoteRequest.Kind, _ asked: UInt64, to others: [UIn
 
     @Test func `a node that knows no configuration neither votes nor stands`() {
         var voter = Voter()
-        voter.standing = VoterState(logEnd: .start, configuration: .unknown, isElectable: true)
+        voter.standing = VoterState(logEnd: .start, memberSet: .unknown, isElectable: true)
         #expect(voter.asked() == [reply(2, 1, false)])
         #expect(voter.tick(5000) == [])
     }
@@ -133,7 +133,7 @@ private func requests(_ kind: VoteRequest.Kind, _ asked: UInt64, to others: [UIn
 
     @Test func `a witness votes for members of its in-sync set, whatever their logs`() {
         var voter = Voter()
-        voter.standing = VoterState(logEnd: .start, configuration: voter.standing.configuration, isElectable: false, trusted: [node(2)])
+        voter.standing = VoterState(logEnd: .start, memberSet: voter.standing.memberSet, isElectable: false, trusted: [node(2)])
         #expect(voter.asked(.preVote, by: 3, logEnd: (1, 99)) == [reply(2, 1, false, isPreVote: true, to: 3)])
         #expect(voter.asked(by: 3, logEnd: (1, 99)).last == reply(2, 2, false, to: 3))
         #expect(voter.asked(by: 2, logEnd: (1, 5)).last == reply(2, 2, true))
@@ -141,7 +141,7 @@ private func requests(_ kind: VoteRequest.Kind, _ asked: UInt64, to others: [UIn
 
     @Test func `a node that can't serve votes nevertheless`() {
         var voter = Voter()
-        voter.standing = VoterState(logEnd: voter.standing.logEnd, configuration: voter.standing.configuration, isElectable: false)
+        voter.standing = VoterState(logEnd: voter.standing.logEnd, memberSet: voter.standing.memberSet, isElectable: false)
         #expect(voter.asked().last == reply(2, 2, true))
         #expect(voter.tick(9000) == [])
     }
@@ -162,7 +162,7 @@ private func requests(_ kind: VoteRequest.Kind, _ asked: UInt64, to others: [UIn
 
     @Test func `a node that can't apply stands when all others had their turn, and then like any other`() {
         var one = Voter()
-        one.standing = VoterState(logEnd: one.standing.logEnd, configuration: one.standing.configuration, isElectable: true, campaignsLast: true)
+        one.standing = VoterState(logEnd: one.standing.logEnd, memberSet: one.standing.memberSet, isElectable: true, campaignsLast: true)
         _ = one.election.recordLeaderContact(node(3), epoch: epoch(1), nowMs: 100)
         #expect(one.tick(one.election.electionDeadlineMs) == [.follow(leader: nil, epoch(1))])
         #expect(one.election.electionDeadlineMs >= 100 + 2 * timeoutMs)
@@ -199,14 +199,14 @@ private func requests(_ kind: VoteRequest.Kind, _ asked: UInt64, to others: [UIn
         var one = Voter()
         _ = one.tick(2000)
         _ = one.answered(by: 2, granted(2, isPreVote: true, own: 1))
-        one.standing = VoterState(logEnd: one.standing.logEnd, configuration: configuration([1, 2, 3, 4], 1, 2), isElectable: true)
+        one.standing = VoterState(logEnd: one.standing.logEnd, memberSet: memberSet([1, 2, 3, 4], 1, 2), isElectable: true)
         #expect(one.answered(by: 2, granted(2)) == [])
         #expect(!one.election.isLeader)
     }
 
     @Test func `a single voter elects itself at once`() {
         var one = Voter()
-        one.standing = VoterState(logEnd: .start, configuration: configuration([1]), isElectable: true)
+        one.standing = VoterState(logEnd: .start, memberSet: memberSet([1]), isElectable: true)
         #expect(one.tick(0) == [.persist(HardState(epoch: epoch(2), votedFor: node(1))), .lead(epoch(2))])
         #expect(one.tick(90_000) == [], "and asks nobody whether it still leads")
     }
@@ -216,7 +216,7 @@ private func requests(_ kind: VoteRequest.Kind, _ asked: UInt64, to others: [UIn
             var one = Voter()
             let members = [member(1, kind), member(2), member(3)]
             one.standing = VoterState(
-                logEnd: .start, configuration: Configuration(stamp: configuration([1]).stamp, members: members), isElectable: true)
+                logEnd: .start, memberSet: MemberSet(stamp: memberSet([1]).stamp, members: members), isElectable: true)
             #expect(one.tick(2000) == [])
         }
     }
@@ -234,7 +234,7 @@ private func requests(_ kind: VoteRequest.Kind, _ asked: UInt64, to others: [UIn
         var one = Voter()
         _ = one.tick(2000)
         let refusal = VoteReply(isPreVote: true, asked: epoch(2), epoch: epoch(own), isGranted: false)
-        #expect(one.answered(by: 2, refusal).last == .send(.configuration(one.standing.configuration), to: node(2)))
+        #expect(one.answered(by: 2, refusal).last == .send(.memberSet(one.standing.memberSet), to: node(2)))
     }
 
     @Test func `a refusal from a later epoch is learned from`() {
@@ -290,7 +290,7 @@ private func requests(_ kind: VoteRequest.Kind, _ asked: UInt64, to others: [UIn
     @Test func `only the round of a transfer repeats an unanswered request`() {
         var one = Voter()
         func request(_ kind: VoteRequest.Kind, in asked: UInt64 = 2) -> VoteRequest {
-            VoteRequest(kind: kind, epoch: epoch(asked), logEnd: one.standing.logEnd, stamp: one.standing.configuration.stamp)
+            VoteRequest(kind: kind, epoch: epoch(asked), logEnd: one.standing.logEnd, stamp: one.standing.memberSet.stamp)
         }
         _ = one.election.campaignNow(nowMs: 100, standing: one.standing)
         let endMs = one.election.electionDeadlineMs
@@ -337,7 +337,7 @@ private func requests(_ kind: VoteRequest.Kind, _ asked: UInt64, to others: [UIn
         #expect(one.tick(5000) == [], "the first look at three voters")
         #expect(one.tick(6000) == [])
         one.election.recordHeartbeatAck(from: node(2), sentMs: 5900)
-        one.standing = VoterState(logEnd: one.standing.logEnd, configuration: configuration([1, 2, 3, 4]), isElectable: true)
+        one.standing = VoterState(logEnd: one.standing.logEnd, memberSet: memberSet([1, 2, 3, 4]), isElectable: true)
         #expect(one.tick(6901) == [], "now two must answer")
         #expect(one.tick(7901) == [])
         #expect(one.tick(7902) == [.stopLeading(epoch(1), .quorumLost)])

@@ -7,7 +7,7 @@ import Testing
     private func begun(_ voters: [UInt32] = [1, 2]) -> InSyncSet {
         let members = voters.map { member($0) } + [member(9, .witness)]
         return InSyncSet(
-            own: node(1), epoch: epoch(2), begun: at(2, 1, 10), configuration: Configuration(stamp: configuration([]).stamp, members: members))
+            own: node(1), epoch: epoch(2), begun: at(2, 1, 10), memberSet: MemberSet(stamp: memberSet([]).stamp, members: members))
     }
 
     /// Node 1 holds all up to 20, and node 2 up to `other`.

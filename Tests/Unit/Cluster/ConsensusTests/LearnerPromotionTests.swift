@@ -25,7 +25,7 @@ import Testing
     /// The last of `count` members is a learner.
     private func changes(_ count: UInt32) -> MemberChanges {
         let members = (1...count).map { member($0, $0 == count ? .learner : .voter) }
-        let list = MemberList(Configuration(stamp: ConfigurationStamp(epoch: .first, version: 1), members: members))
+        let list = MemberList(MemberSet(stamp: MemberSetStamp(epoch: .first, version: 1), members: members))
         return MemberChanges.start(own: member(1), epoch: .first, list: list, rules: rules, marker: .start).0
     }
 

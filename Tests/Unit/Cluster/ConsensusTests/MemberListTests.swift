@@ -3,7 +3,7 @@ import Consensus
 import Testing
 
 private func list(_ members: [Member], removed: [MemberList.RemovedMember] = []) -> MemberList {
-    MemberList(Configuration(stamp: ConfigurationStamp(epoch: .first, version: 1), members: members), removed: removed)
+    MemberList(MemberSet(stamp: MemberSetStamp(epoch: .first, version: 1), members: members), removed: removed)
 }
 
 private func named(_ id: UInt32, _ uuid: String, _ kind: Member.Kind = .voter) -> Member {
@@ -117,22 +117,22 @@ private func named(_ id: UInt32, _ uuid: String, _ kind: Member.Kind = .voter) -
         for uuid in ["a", "b"] { _ = try changes.admit(applicant(uuid), facts()) }
         let two: Set<NodeID> = [node(1), node(2)]
         _ = try changes.promote(node(2), facts(acked: [node(2)]))
-        #expect(changes.list.configuration.dataVoters == two.sorted())
+        #expect(changes.list.memberSet.dataVoters == two.sorted())
 
         let three = two.union([node(3)])
         #expect(try changes.promote(node(3), facts(voters: two, acked: [node(2), node(3)])) == [.requireCopies(voters: three, copies: 2)])
-        #expect(changes.list.configuration.dataVoters == two.sorted(), "not before it counts")
+        #expect(changes.list.memberSet.dataVoters == two.sorted(), "not before it counts")
         let counted = facts(copies: 2, voters: three, acked: [node(2), node(3)])
         #expect(try changes.promote(node(3), counted) == [.install(changes.list), .distributeList])
-        #expect(changes.list.configuration.dataVoters == three.sorted())
+        #expect(changes.list.memberSet.dataVoters == three.sorted())
 
         // From here on a change waits for the one before.
         #expect(throws: MembershipRefusal.notYet(.notInstalled)) { try changes.admit(applicant("c"), counted) }
-        changes.recordInstallation(by: node(2), changes.list.configuration.stamp)
+        changes.recordInstallation(by: node(2), changes.list.memberSet.stamp)
         #expect(try changes.admit(applicant("c"), counted).0.id == node(4))
         // A master that does not have the list would give that id to the next.
         #expect(!changes.maySendID(to: applicant("c")) && changes.maySendID(to: applicant("c", wanted: 4)))
-        changes.recordInstallation(by: node(3), changes.list.configuration.stamp)
+        changes.recordInstallation(by: node(3), changes.list.memberSet.stamp)
         #expect(changes.maySendID(to: applicant("c")))
     }
 
@@ -142,7 +142,7 @@ private func named(_ id: UInt32, _ uuid: String, _ kind: Member.Kind = .voter) -
         let before = facts(copies: 2, voters: [node(1), node(2), node(3)])
         for (uuid, id) in [("u2", node(2)), ("u3", node(3))] {
             let member = try changes.admit(applicant(uuid), before).0
-            #expect(member.id == id && changes.list.configuration.member(id)?.address.description == "host-\(uuid):7001")
+            #expect(member.id == id && changes.list.memberSet.member(id)?.address.description == "host-\(uuid):7001")
         }
         #expect(throws: MembershipRefusal.notYet(.notInstalled)) { try changes.admit(applicant("u4"), before) }
     }
@@ -150,12 +150,12 @@ private func named(_ id: UInt32, _ uuid: String, _ kind: Member.Kind = .voter) -
     @Test func `no node is taken out that the rest could not do without, and that it is out counts once enough have the list`() throws {
         let three = list([named(1, "u1"), named(2, "u2"), named(3, "u3")])
         var (changes, _) = MemberChanges.start(own: named(1, "u1"), epoch: epoch(2), list: three, rules: rules, marker: at(1, 1, 5))
-        changes.recordInstallation(by: node(2), changes.list.configuration.stamp)
+        changes.recordInstallation(by: node(2), changes.list.memberSet.stamp)
         let facts = facts(copies: 2, voters: [node(1), node(2), node(3)], acked: [node(2)])
         #expect(throws: MembershipRefusal.tooFewLeft(away: [node(3)])) { try changes.remove(node(2), facts) }
         _ = try changes.remove(node(3), facts)
         #expect(!changes.isListCommitted)
-        changes.recordInstallation(by: node(2), changes.list.configuration.stamp)
+        changes.recordInstallation(by: node(2), changes.list.memberSet.stamp)
         #expect(changes.isListCommitted)
     }
 
@@ -166,19 +166,19 @@ private func named(_ id: UInt32, _ uuid: String, _ kind: Member.Kind = .voter) -
         _ = quorum.masterSynced(to: at(2, 1, 5))
         _ = quorum.acked(by: node(2), to: at(2, 1, 5))
         let facts = MemberChanges.ClusterView(rules: rules, quorum: quorum, logEnd: at(2, 1, 5), present: [node(2)])
-        changes.recordInstallation(by: node(2), changes.list.configuration.stamp)
+        changes.recordInstallation(by: node(2), changes.list.memberSet.stamp)
         _ = try changes.remove(node(3), facts)
-        #expect(!rules.allowsElections(changes.list.configuration) && changes.othersMayElect)
+        #expect(!rules.allowsElections(changes.list.memberSet) && changes.othersMayElect)
         // Nodes 2 and 3 can elect one of them still: what node 1 alone holds would be lost.
         #expect(changes.requiredCopies(rules) == 2)
         #expect(changes.reviewElectionRules(facts) == [])
         #expect(throws: MembershipRefusal.notYet(.notInstalled)) { try changes.remove(node(2), facts) }
 
-        changes.recordInstallation(by: node(2), changes.list.configuration.stamp)
+        changes.recordInstallation(by: node(2), changes.list.memberSet.stamp)
         #expect(changes.reviewElectionRules(facts) == [])
         #expect(!changes.othersMayElect && changes.requiredCopies(rules) == 1)
         _ = try changes.remove(node(2), facts)
-        #expect(changes.list.configuration.voters == [node(1)])
+        #expect(changes.list.memberSet.voters == [node(1)])
     }
 
     @Test func `a node leads unelected that founds its cluster, or leads one that does not elect and can't have chosen another`() {
@@ -189,7 +189,7 @@ private func named(_ id: UInt32, _ uuid: String, _ kind: Member.Kind = .voter) -
             let start = UnelectedLeadership(
                 isBootstrapNode: isBootstrapNode, wrote: wrote, hardState: hardState, mayLackWhatItSent: lacks, othersMayElect: elect,
                 isUnsettled: false)
-            return start.isAllowed(node(1), members.isEmpty ? .unknown : configuration(members), rules)
+            return start.isAllowed(node(1), members.isEmpty ? .unknown : memberSet(members), rules)
         }
         #expect(leads([], isBootstrapNode: true) && leads([1], isBootstrapNode: true))
         #expect(!leads([]) && !leads([1, 2], isBootstrapNode: true), "it led never")
@@ -204,14 +204,14 @@ private func named(_ id: UInt32, _ uuid: String, _ kind: Member.Kind = .voter) -
     @Test func `an elected leader takes the list over under its own stamp`() {
         let old = list([named(1, "u1"), named(2, "u2"), named(3, "u3")])
         let (changes, actions) = MemberChanges.start(own: named(2, "u2"), epoch: epoch(4), list: old, rules: rules, marker: at(4, 2, 9))
-        #expect(changes.list == old.with(old.configuration.restamped(in: epoch(4))))
+        #expect(changes.list == old.with(old.memberSet.restamped(in: epoch(4))))
         #expect(actions == [.install(changes.list), .distributeList])
     }
 
     @Test func `a master that is elsewhere now says so in its list`() {
         let moved = Member(id: node(1), uuid: "u1", address: NodeAddress(host: "new", port: 1), kind: .voter)
         let (changes, actions) = MemberChanges.start(own: moved, epoch: .first, list: list([named(1, "u1")]), rules: rules, marker: .start)
-        #expect(changes.list.configuration.members == [moved] && actions.count == 2)
+        #expect(changes.list.memberSet.members == [moved] && actions.count == 2)
         let (_, none) = MemberChanges.start(own: moved, epoch: .first, list: changes.list, rules: rules, marker: .start)
         #expect(none.isEmpty)
     }

@@ -5,10 +5,10 @@ import Testing
 /// Node 2 is told to be master; its log ends at 1-10.
 @Suite struct PromotionTests {
     private func standing(_ sequence: UInt64 = 10, acknowledged: LogEnd = .start, isElectable: Bool = true) -> VoterState {
-        VoterState(logEnd: end(sequence), acknowledged: acknowledged, configuration: four, isElectable: isElectable)
+        VoterState(logEnd: end(sequence), acknowledged: acknowledged, memberSet: four, isElectable: isElectable)
     }
 
-    private let four = configuration([1, 2, 3, 4])
+    private let four = memberSet([1, 2, 3, 4])
     private func end(_ sequence: UInt64) -> LogEnd { LogEnd(at(1, 1, sequence)) }
 
     private func answer(_ number: UInt32, _ sequence: UInt64? = 10, leads: Bool = false, follows: Bool = false, acknowledged: LogEnd? = nil)

@@ -6,9 +6,9 @@ import Testing
     private func rules(_ acks: CommitAcks) -> ElectionRules { ElectionRules(isAutomatic: true, mayLoseWrites: false, acks: acks) }
 
     private func changes(_ count: UInt32, _ acks: CommitAcks) -> MemberChanges {
-        let configuration = Configuration(
-            stamp: ConfigurationStamp(epoch: .first, version: 1), members: (1...count).map { member($0) }, policy: QuorumPolicy(acks: [acks]))
-        return MemberChanges.start(own: member(1), epoch: .first, list: MemberList(configuration), rules: rules(acks), marker: .start).0
+        let memberSet = MemberSet(
+            stamp: MemberSetStamp(epoch: .first, version: 1), members: (1...count).map { member($0) }, policy: QuorumPolicy(acks: [acks]))
+        return MemberChanges.start(own: member(1), epoch: .first, list: MemberList(memberSet), rules: rules(acks), marker: .start).0
     }
 
     /// The master has acknowledged nine writes, and its slaves store this many.
@@ -22,13 +22,13 @@ import Testing
 
     @Test func `elections begin only when the earlier writes have a majority too`() throws {
         var changes = changes(3, .slaves(0))
-        #expect(!rules(.majority).allowsElections(changes.list.configuration))
+        #expect(!rules(.majority).allowsElections(changes.list.memberSet))
         _ = try changes.reviewAcks(view(wanting: .majority, stored: [5, 5]))
-        #expect(changes.requiredCopies(rules(.majority)) == 2 && !rules(.majority).allowsElections(changes.list.configuration))
+        #expect(changes.requiredCopies(rules(.majority)) == 2 && !rules(.majority).allowsElections(changes.list.memberSet))
         #expect(try changes.reviewAcks(view(wanting: .majority, stored: [5, 8])) == [])
         #expect(try changes.reviewAcks(view(wanting: .majority, stored: [5, 9], isServing: false)) == [])
         _ = try changes.reviewAcks(view(wanting: .majority, stored: [5, 9]))
-        #expect(rules(.slaves(0)).allowsElections(changes.list.configuration))
+        #expect(rules(.slaves(0)).allowsElections(changes.list.memberSet))
     }
 
     @Test func `commits need a majority until a majority knows that elections have ended`() throws {
@@ -36,8 +36,8 @@ import Testing
         let facts = view(wanting: .slaves(0), stored: [9, 9])
         _ = try changes.reviewAcks(facts)
         #expect(try changes.reviewAcks(facts) == [] && changes.requiredCopies(facts.rules) == 2)
-        #expect(!rules(.automatic).allowsElections(changes.list.configuration))
-        changes.recordInstallation(by: node(3), changes.list.configuration.stamp)
+        #expect(!rules(.automatic).allowsElections(changes.list.memberSet))
+        changes.recordInstallation(by: node(3), changes.list.memberSet.stamp)
         #expect(try changes.reviewAcks(view(wanting: .slaves(0), stored: [9, 9], present: [2, 3])) == [])
         _ = changes.reviewElectionRules(facts)
         _ = try changes.reviewAcks(facts)
@@ -47,12 +47,12 @@ import Testing
     @Test func `the master of two nodes can do without a slave that is away`() throws {
         var changes = changes(2, .slaves(1))
         for _ in 0..<2 { _ = try changes.reviewAcks(view(wanting: .slaves(0), stored: [0], isServing: false)) }
-        #expect(changes.list.configuration.policy.acks == [.slaves(0)])
+        #expect(changes.list.memberSet.policy.acks == [.slaves(0)])
     }
 
     @Test func `a vote is taken at once or not at all, and stays taken`() throws {
         var changes = changes(4, .automatic)
-        for id in 2...4 { changes.recordInstallation(by: node(UInt32(id)), changes.list.configuration.stamp) }
+        for id in 2...4 { changes.recordInstallation(by: node(UInt32(id)), changes.list.memberSet.stamp) }
         let before = changes.list
         #expect(throws: MembershipRefusal.self) {
             try changes.setVote(of: node(4), to: false, view(wanting: .automatic, stored: [9, 9, 9], present: [4]))
@@ -60,16 +60,16 @@ import Testing
         #expect(changes.list == before)
         let facts = view(wanting: .automatic, stored: [9, 9, 9], present: [2, 3, 4])
         _ = try changes.setVote(of: node(4), to: false, facts)
-        for id in 2...3 { changes.recordInstallation(by: node(UInt32(id)), changes.list.configuration.stamp) }
-        #expect(try changes.promote(node(4), facts) == [] && changes.list.configuration.voters.count == 3)
+        for id in 2...3 { changes.recordInstallation(by: node(UInt32(id)), changes.list.memberSet.stamp) }
+        #expect(try changes.promote(node(4), facts) == [] && changes.list.memberSet.voters.count == 3)
         let forced = changes.list.forcing(try #require(WriterID(epoch: epoch(2), node: node(4))), firstEpochAtRisk: .first, nowUnixMs: 0)
-        #expect(forced.configuration.policy == QuorumPolicy(acks: [.automatic]))
+        #expect(forced.memberSet.policy == QuorumPolicy(acks: [.automatic]))
     }
 
     @Test func `earlier releases skip the words of a policy`() {
         let policy = QuorumPolicy(acks: [.slaves(0), .majority], nonVoters: [node(4), node(5)])
         let stamp = (["3", "7"] + policy.words).joined(separator: ".")
-        #expect(QuorumPolicy(words: stamp.split(separator: ".")) == policy && ConfigurationStamp(text: stamp)?.description == "3.7")
+        #expect(QuorumPolicy(words: stamp.split(separator: ".")) == policy && MemberSetStamp(text: stamp)?.description == "3.7")
         #expect(QuorumPolicy(words: ["acks-all"]) == nil)
     }
 

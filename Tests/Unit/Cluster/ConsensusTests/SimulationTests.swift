@@ -14,7 +14,9 @@ private func run(_ seed: UInt64, steps: Int, _ broken: BrokenRule? = nil) -> Sim
             if let violation = outcome.violation { Issue.record("seed \(seed), after \(outcome.events) events: \(violation)") }
             sum.add(outcome)
         }
-        #expect(sum.elections > 100 && sum.acknowledged > 1000 && sum.reads > 100 && sum.crashes > 100, "something happened at all")
+        #expect(
+            sum.elections > 100 && sum.acknowledged > 1000 && sum.reads > 100 && sum.crashes > 100 && sum.configurationChanges > 0,
+            "something happened at all")
     }
 
     private func runSeeds(_ scenario: Scenario, count: UInt64, steps: Int) -> SimulationOutcome {

@@ -21,17 +21,17 @@ struct SiteTests {
 
     @Test func `a node elsewhere campaigns last only if a preferred voter can be left`() {
         let sites = SiteMap([node(1): "a", node(2): "a"], defaultSite: "b", preferredSite: "a")
-        #expect(sites.defersCampaign(of: node(3), in: configuration([1, 2, 3]), lastLeader: node(1)))
-        #expect(!sites.defersCampaign(of: node(2), in: configuration([1, 2, 3]), lastLeader: node(1)))
-        #expect(!sites.defersCampaign(of: node(3), in: configuration([1, 3, 4]), lastLeader: node(1)))
+        #expect(sites.defersCampaign(of: node(3), in: memberSet([1, 2, 3]), lastLeader: node(1)))
+        #expect(!sites.defersCampaign(of: node(2), in: memberSet([1, 2, 3]), lastLeader: node(1)))
+        #expect(!sites.defersCampaign(of: node(3), in: memberSet([1, 3, 4]), lastLeader: node(1)))
     }
 
     @Test func `only force promotes a slave without a vote, and only the one with the longest log`() {
-        let members = Configuration(
-            stamp: configuration([]).stamp, members: [member(1), member(2), member(3), member(4, .learner), member(5, .learner)])
+        let members = MemberSet(
+            stamp: memberSet([]).stamp, members: [member(1), member(2), member(3), member(4, .learner), member(5, .learner)])
         func decide(_ own: UInt32, isForced: Bool = true, nonVoters: Set<UInt32> = [4, 5], others: [UInt32: UInt64]) -> Promotion {
             members.decidePromotion(
-                of: node(own), VoterState(logEnd: LogEnd(at(1, 1, 5)), configuration: members, isElectable: true), epoch: epoch(1),
+                of: node(own), VoterState(logEnd: LogEnd(at(1, 1, 5)), memberSet: members, isElectable: true), epoch: epoch(1),
                 others.map { PeerStatus(id: node($0), epoch: epoch(1), logEnd: LogEnd(at(1, 1, $1))) }, copies: 2, isForced: isForced,
                 nonVoters: Set(nonVoters.map(node)))
         }
@@ -45,7 +45,7 @@ struct SiteTests {
 
     @Test func `a final promotion survives the text of its record`() throws {
         let id = try #require(WriterID(epoch: epoch(2), node: node(3)))
-        let split = try #require(MemberList(configuration([1, 2, 3])).forcing(id, firstEpochAtRisk: epoch(1), nowUnixMs: 5, isFinal: true).split)
+        let split = try #require(MemberList(memberSet([1, 2, 3])).forcing(id, firstEpochAtRisk: epoch(1), nowUnixMs: 5, isFinal: true).split)
         #expect(split.isFinal && Split(text: split.text) == split)
     }
 }

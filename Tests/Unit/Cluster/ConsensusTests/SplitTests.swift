@@ -9,7 +9,7 @@ import Testing
 
     init() throws {
         let promoted: WriterID = try #require(WriterID(epoch: epoch(2), node: node(3)))
-        list = MemberList(configuration([1, 2, 3])).forcing(promoted, firstEpochAtRisk: epoch(1), nowUnixMs: 5000)
+        list = MemberList(memberSet([1, 2, 3])).forcing(promoted, firstEpochAtRisk: epoch(1), nowUnixMs: 5000)
         split = try #require(list.split)
     }
 
@@ -65,13 +65,13 @@ import Testing
     }
 
     @Test func `no list crosses the split`() {
-        let (old, forced) = (MemberList(configuration([1, 2, 3], 9)), SplitSide(own: node(3), list: list, undone: nil))
+        let (old, forced) = (MemberList(memberSet([1, 2, 3], 9)), SplitSide(own: node(3), list: list, undone: nil))
         #expect(forced.excludes(node(1)) && !forced.mayInstall(old, isFromMaster: false))
         #expect(!SplitSide(own: node(1), list: old, undone: nil).mayInstall(list, isFromMaster: false))
         #expect(SplitSide(own: node(3), list: list, undone: split.id).mayInstall(old, isFromMaster: false))
     }
 
     @Test func `a list's stamp stays readable for release 0.2.0`() {
-        #expect(Split(text: split.text) == split && ConfigurationStamp(text: "2.2." + split.text) == list.configuration.stamp)
+        #expect(Split(text: split.text) == split && MemberSetStamp(text: "2.2." + split.text) == list.memberSet.stamp)
     }
 }

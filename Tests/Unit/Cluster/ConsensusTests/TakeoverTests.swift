@@ -67,7 +67,7 @@ import Testing
 
     @Test func `a heartbeat counts that a majority has answered, the leader counted`() {
         let answered: [NodeID: UInt64] = [node(2): 7, node(3): 5, node(4): 9, node(5): 0]
-        func newest(_ voters: [UInt32]) -> UInt64 { configuration(voters).newestMajorityHeartbeat(to: node(1), sent: 9) { answered[$0] ?? 0 } }
+        func newest(_ voters: [UInt32]) -> UInt64 { memberSet(voters).newestMajorityHeartbeat(to: node(1), sent: 9) { answered[$0] ?? 0 } }
         #expect(newest([1]) == 9)
         #expect(newest([1, 2]) == 7)
         #expect(newest([1, 2, 3]) == 7)

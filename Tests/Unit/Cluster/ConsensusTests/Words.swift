@@ -16,6 +16,6 @@ func member(_ number: UInt32, _ kind: Member.Kind = .voter) -> Member {
     Member(id: node(number), uuid: "u\(number)", address: NodeAddress(host: "n\(number)", port: 5000), kind: kind)
 }
 
-func configuration(_ numbers: [UInt32], _ inEpoch: UInt64 = 1, _ version: UInt64 = 1) -> Configuration {
-    Configuration(stamp: ConfigurationStamp(epoch: epoch(inEpoch), version: version), members: numbers.map { member($0) })
+func memberSet(_ numbers: [UInt32], _ inEpoch: UInt64 = 1, _ version: UInt64 = 1) -> MemberSet {
+    MemberSet(stamp: MemberSetStamp(epoch: epoch(inEpoch), version: version), members: numbers.map { member($0) })
 }

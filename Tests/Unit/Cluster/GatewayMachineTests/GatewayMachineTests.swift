@@ -1,5 +1,6 @@
 import ClusterModel
 import GatewayMachine
+import JSONCoding
 import PeerProtocol
 import Testing
 
@@ -124,14 +125,14 @@ import Testing
             .standing(troubled),
             .report(GatewayMessage.Report(instance: "ab", name: "app1", version: "0.3.0", slot: nil, clientCount: 3)),
             .heartbeat(beat(4, isMaster: true)),
-            .members(cluster: "ddb", ["u": nodes[0]]), .defaults(version: "10.11", replay: "all", ["sql_mode": ""]), .killed(request: 1, .foreign),
-            .kill(request: 1, SessionKill(9, isQuery: true, by: "")), .kill(request: 1, SessionKill(9, isQuery: false, by: nil)), .renewedKey("k"),
+            .members(cluster: "ddb", addresses: ["u": nodes[0]]), .defaults(version: "10.11", replay: "all", ["sql_mode": ""]),
+            .killed(request: 1, outcome: .foreign),
+            .kill(request: 1, kill: SessionKill(9, isQuery: true, by: "")), .kill(request: 1, kill: SessionKill(9, isQuery: false, by: nil)),
+            .renewedKey("k"),
             .revoked, .standing(standing(1)), .standing(standing(1, forcedAt: 5, undone: 3, removed: ["a", "b"])),
         ]
         for message in messages {
-            var bytes: [UInt8] = []
-            message.encode(into: &bytes)
-            #expect(bytes[4...].withUnsafeBytes { GatewayMessage($0) } == message)
+            #expect(JSON.decode(JSON.encode(message), as: GatewayMessage.self)?.sanitized == message)
         }
     }
 }

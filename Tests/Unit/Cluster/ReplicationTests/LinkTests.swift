@@ -18,7 +18,7 @@ private let one = NodeID(rawValue: 1)
 private let two = NodeID(rawValue: 2)
 
 private func hello(_ cluster: String = "ddb") -> Frame.Hello {
-    Frame.Hello(cluster: cluster, uuid: "ab", id: 0, address: "127.0.0.1:7002", nonce: [UInt8](repeating: 5, count: 32), proof: [])
+    Frame.Hello(cluster: cluster, uuid: "ab", id: 0, address: "127.0.0.1:7002", nonce: Frame.Hello.nonce([UInt8](repeating: 5, count: 32)), proof: [])
 }
 
 private struct Pair {
@@ -32,12 +32,18 @@ private struct Pair {
     }
 
     /// The master's answer to the slave's greeting, over the wire's own bytes.
-    mutating func greet() throws -> [SenderMachine.Action] {
-        guard case .send(let challenge) = master.initialActions.first else { return [] }
-        let greeting = slave.received(try wire(challenge), nowMs: 0)
-        guard case .send(let hello) = greeting.first else { return [] }
-        return master.received(try wire(hello), nowMs: 0)
+    mutating func greet() throws -> [SenderMachine.Action] { try ReplicationTests.greet(&master, &slave) }
+}
+
+/// Passes the challenge and the profiles, and returns the master's last actions.
+func greet(_ master: inout SenderMachine, _ slave: inout ReceiverMachine) throws -> [SenderMachine.Action] {
+    var actions = master.initialActions
+    while case .send(let frame) = actions.first {
+        if case .refused = frame { break }
+        guard case .send(let answer) = slave.received(try wire(frame), nowMs: 0).first else { return [] }
+        actions = master.received(try wire(answer), nowMs: 0)
     }
+    return actions
 }
 
 /// Encodes, splits into single bytes, and decodes.
@@ -306,11 +312,7 @@ private func wire(_ frame: Frame) throws -> Frame {
     @Test func `a slave takes neither the master's own id nor that of another folder`() throws {
         for (id, members) in [(1, [:]), (3, [1: "m", 3: "c"])] as [(UInt32, [UInt32: String])] {
             var (master, slave) = try pair("m", members)
-            guard case .send(let challenge) = master.initialActions.first, case .send(let greeting) = slave.received(challenge, nowMs: 0).first else {
-                Issue.record("no greeting")
-                return
-            }
-            _ = master.received(greeting, nowMs: 0)
+            _ = try greet(&master, &slave)
             guard case .send(let welcome) = master.admitted(try #require(NodeID(rawValue: id))).first,
                 case .send(.refused(let refusal)) = slave.received(welcome, nowMs: 0).first
             else {

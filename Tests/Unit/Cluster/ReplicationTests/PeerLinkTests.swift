@@ -18,7 +18,8 @@ private struct Peers {
     var answerer: RPCServerMachine
 
     init(asker key: UInt8? = 7, answerer other: UInt8? = 7, wanted: UInt32 = 2) throws {
-        let hello = Frame.Hello(cluster: "ddb", uuid: "ab", id: 1, address: "h:1", nonce: [UInt8](repeating: 5, count: 32), proof: [])
+        let hello = Frame.Hello(
+            cluster: "ddb", uuid: "ab", id: 1, address: "h:1", nonce: Frame.Hello.nonce([UInt8](repeating: 5, count: 32)), proof: [])
         asker = RPCClientMachine(identity(key: key), wanted: try #require(NodeID(rawValue: wanted)), hello: hello)
         answerer = RPCServerMachine(
             identity(key: other), own: try #require(NodeID(rawValue: 2)), epoch: .first, nonce: [UInt8](repeating: 9, count: 32), idleMsMax: 1000,
@@ -32,8 +33,7 @@ private struct Peers {
     }
 
     mutating func meet() -> [RPCClientMachine.Action] {
-        guard case .send(let welcome) = greet().first else { return [] }
-        return asker.received(welcome)
+        greet().flatMap { if case .send(let frame) = $0 { asker.received(frame) } else { [RPCClientMachine.Action]() } }
     }
 }
 
@@ -42,8 +42,8 @@ private struct Peers {
         var peers = try Peers()
         #expect(peers.meet() == [.ready])
         for number in 0..<2 {
-            #expect(peers.asker.sendRequest(["hold", nil]) == [.send(.ask(["hold", nil]))])
-            #expect(peers.answerer.received(.ask(["hold", nil]), nowMs: number) == [.executeRequest(["hold", nil])])
+            #expect(peers.asker.sendRequest(.ask(["hold", nil])) == [.send(.ask(["hold", nil]))])
+            #expect(peers.answerer.received(.ask(["hold", nil]), nowMs: number) == [.executeRequest(.ask(["hold", nil]))])
             #expect(peers.answerer.sendResponse(.response([["7"]]), nowMs: number) == [.send(.response([["7"]]))])
             #expect(peers.asker.received(.response([["7"]])) == [.responseReceived(.response([["7"]]))])
         }
@@ -54,12 +54,13 @@ private struct Peers {
         var peers = try Peers(asker: asker, answerer: answerer)
         #expect(peers.meet() != [.ready])
         let ask = peers.answerer.received(.ask(["hold"]), nowMs: 0)
-        #expect(!ask.contains(.executeRequest(["hold"])))
+        #expect(!ask.contains(.executeRequest(.ask(["hold"]))))
     }
 
     @Test func `a proof for a slave's link opens no connection between peers`() throws {
         var peers = try Peers()
-        let hello = Frame.Hello(cluster: "ddb", uuid: "ab", id: 1, address: "h:1", nonce: [UInt8](repeating: 5, count: 32), proof: [])
+        let hello = Frame.Hello(
+            cluster: "ddb", uuid: "ab", id: 1, address: "h:1", nonce: Frame.Hello.nonce([UInt8](repeating: 5, count: 32)), proof: [])
         var slave = ReceiverMachine(identity(), hello: hello, checksum: { crc, _ in crc }, timeoutMs: 1000, nowMs: 0)
         guard case .send(let challenge) = peers.answerer.initialActions.first, case .send(let proved) = slave.received(challenge, nowMs: 0).first
         else {
@@ -73,14 +74,15 @@ private struct Peers {
     @Test func `another node than the wanted one is asked nothing`() throws {
         var peers = try Peers(wanted: 3)
         #expect(peers.meet() == [])
-        #expect(peers.asker.sendRequest(["hold"]) == [])
+        #expect(peers.asker.sendRequest(.ask(["hold"])) == [])
     }
 
     @Test func `a node of another folder under the id that was asked for does not answer for it`() throws {
         for (uuid, answers) in [("old", true), ("new", false), ("", true)] {
             let identity = LinkIdentity(cluster: "ddb", uuid: uuid, prove: nil, equal: { $0 == $1 })
             let two = try #require(NodeID(rawValue: 2))
-            let hello = Frame.Hello(cluster: "ddb", uuid: "ab", id: 1, address: "h:1", nonce: [UInt8](repeating: 5, count: 32), proof: [])
+            let hello = Frame.Hello(
+                cluster: "ddb", uuid: "ab", id: 1, address: "h:1", nonce: Frame.Hello.nonce([UInt8](repeating: 5, count: 32)), proof: [])
             var asker = RPCClientMachine(identity, wanted: two, uuid: "old", hello: hello)
             let answerer = RPCServerMachine(identity, own: two, epoch: .first, nonce: [UInt8](repeating: 9, count: 32), idleMsMax: 1000, nowMs: 0)
             guard case .send(let challenge) = answerer.initialActions.first else {

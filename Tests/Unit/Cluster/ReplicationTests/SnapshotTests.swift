@@ -13,7 +13,8 @@ private func at(_ sequence: UInt64) -> Position { Position(GTID(domain: 0, serve
     /// A connection on which both have proved themselves.
     init() throws {
         let two = try #require(NodeID(rawValue: 2))
-        let hello = Frame.Hello(cluster: "ddb", uuid: "ab", id: 4, address: "h:1", nonce: [5], proof: [])
+        let hello = Frame.Hello(
+            cluster: "ddb", uuid: "ab", id: 4, address: "h:1", nonce: Frame.Hello.nonce([UInt8](repeating: 5, count: 32)), proof: [])
         joiner = RPCClientMachine(identity, wanted: two, hello: hello)
         donor = RPCServerMachine(identity, own: two, epoch: .first, nonce: [9], idleMsMax: 1000, nowMs: 0)
         for case .send(let challenge) in donor.initialActions {
@@ -64,12 +65,11 @@ private func at(_ sequence: UInt64) -> Position { Position(GTID(domain: 0, serve
 
     @Test func `a slave that takes a snapshot tells its master how far it is, and takes no events`() throws {
         let (one, two) = (try #require(NodeID(rawValue: 1)), try #require(NodeID(rawValue: 2)))
-        let hello = Frame.Hello(cluster: "ddb", uuid: "ab", id: 0, address: "h:1", nonce: [5], proof: [])
+        let hello = Frame.Hello(
+            cluster: "ddb", uuid: "ab", id: 0, address: "h:1", nonce: Frame.Hello.nonce([UInt8](repeating: 5, count: 32)), proof: [])
         var slave = ReceiverMachine(identity, hello: hello, checksum: { crc, _ in crc }, timeoutMs: 1000, nowMs: 0)
         var master = SenderMachine(identity, master: one, epoch: .first, nonce: [9], timeoutMs: 1000, nowMs: 0)
-        for case .send(let challenge) in master.initialActions {
-            for case .send(let hello) in slave.received(challenge, nowMs: 0) { _ = master.received(hello, nowMs: 0) }
-        }
+        _ = try greet(&master, &slave)
         for case .send(let welcome) in master.admitted(two) { _ = slave.received(welcome, nowMs: 0) }
         let ack = Frame.Ack(received: .start, applied: .start, state: .takingSnapshot, heartbeat: 1)
         #expect(slave.reportProgress(ack).isEmpty)

@@ -74,6 +74,5 @@ struct SitePlanTests {
         #expect(
             TakeoverReadiness(node: 2, facts: slave, master: master).findings.map(\.check)
                 == ["backup", "takeover-backup", "takeover-plugin", "takeover-program", "takeover-setting"])
-        #expect(TakeoverReadiness(node: 2, facts: Inspection(), master: master).findings == [], "release 0.2.0 reports no features")
     }
 }

@@ -81,15 +81,13 @@ struct JoinTests {
         #expect(Set(NodeSettings.sharedKeys).isSubset(of: SettingKey.all.map(\.path)))
     }
 
-    @Test func `relayed commands and results survive their encoding`() {
+    @Test func `a command is relayed as its line`() {
         let id = NodeID(rawValue: 3)
-        let commands: [AdminCommand] = [.status, .inspect, .switchover(id), .promote(force: true), .revokeToken(id: "ab12"), .restart, .listTokens]
-        for command in commands { #expect(command.relayableLine.flatMap(AdminCommand.init) == command) }
-        for line in [".on 2 .status", ".token create 60", ".verify", "SELECT 1", ""] { #expect(AdminCommand(relayableLine: line) == nil) }
-        let results: [Result<AdminResult, ReplyError>] = [
-            .success(.failoverPaused(true)), .success(.table(AdminTable(["a", "b"], [[nil, "x"]]))), .failure(ReplyError(.noQuorum, "no")),
+        let commands: [AdminCommand] = [
+            .status, .inspect, .switchover(id), .promote(force: true), .revokeToken(id: "ab12"), .restart, .listTokens,
+            .control(.config(.change(ConfigChange(["a b": "\n", "c": nil])))),
         ]
-        for rows in results.map(RelayedResult.rows) { #expect(RelayedResult.result(of: rows).map(RelayedResult.rows) == rows) }
-        #expect(RelayedResult.result(of: [["table", "a"], ["1", "2"]]) == nil)
+        for command in commands { #expect(command.relayableLine.flatMap(AdminCommand.init(relayableLine:)) == command) }
+        for line in [".on 2 .status", ".token create 60", ".verify", "SELECT 1", ""] { #expect(AdminCommand(relayableLine: line) == nil) }
     }
 }

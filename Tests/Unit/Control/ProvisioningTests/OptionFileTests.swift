@@ -5,13 +5,15 @@ import Testing
 @testable import Provisioning
 
 struct OptionFileTests {
-    private func options(_ bytes: [UInt8]) throws -> [String] {
+    private func options(_ bytes: [UInt8]) throws -> [String] { try file(bytes).lines.map { "\($0.option.name)=\($0.option.value)" } }
+
+    private func file(_ bytes: [UInt8]) throws -> OptionFile {
         var template = Array("/tmp/ddbnode-my.XXXXXX".utf8CString)
         let descriptor = mkstemp(&template)
         let path = template.withUnsafeBytes { String(decoding: $0.dropLast(), as: UTF8.self) }
         defer { _ = (close(descriptor), unlink(path)) }
         try #require(write(descriptor, bytes, bytes.count) == bytes.count)
-        return try OptionFile(path: path, series: "10.11").lines.map { "\($0.option.name)=\($0.option.value)" }
+        return try OptionFile(path: path, series: "10.11")
     }
 
     @Test(arguments: [
@@ -21,6 +23,16 @@ struct OptionFileTests {
     ])
     func `a line has the value that the server reads`(line: String, option: String) throws {
         #expect(try options(Array("[mysqld]\n\(line)\n".utf8)) == [option])
+    }
+
+    @Test(arguments: [
+        ("slow_query_log=1\nlog-slow-query=0", "OFF"), ("skip-slow-query-log\nloose_slow_query_log=ON", "ON"),
+        ("slow_query_log\ndisable_log_slow_query", "OFF"),
+    ])
+    func `of two spellings of an option, the later one is kept`(lines: String, value: String) throws {
+        let kept = try file(Array("[mysqld]\n\(lines)\n".utf8)).translated { _ in nil }.options
+        let options = kept.map { DatabaseOption(name: $0, value: $1 == "0" ? "OFF" : $1).canonical }
+        #expect(options == [DatabaseOption(name: "slow_query_log", value: value)])
     }
 
     @Test func `only the groups of this server and series apply`() throws {

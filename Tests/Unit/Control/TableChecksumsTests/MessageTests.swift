@@ -1,6 +1,8 @@
 import ClusterModel
+import JSONCoding
 import Testing
 
+@testable import Release030Peers
 @testable import TableChecksums
 
 @Suite struct MessageTests {
@@ -19,21 +21,24 @@ import Testing
     @Test(arguments: [
         VerifyRequest.prepareSnapshot, .listNodes, .pauseApplying, .endSnapshot, .snapshot(atLeast: 7), .snapshotAt(8), .readSchema(name, atLeast: 9),
         .listTables(database: nil, table: nil, after: nil), .listTables(database: "d", table: "t", after: TableName(database: "d", table: nil)),
-        .findBoundary(name, range, row: 500), .checksum(name, .all), .checksum(name, range),
-        .listRows(name, KeyRange(after: Key(["1", "61"])), rowsMax: 400),
+        .findBoundary(table: name, range: range, row: 500), .checksum(table: name, range: .all), .checksum(table: name, range: range),
+        .listRows(table: name, range: KeyRange(after: Key(["1", "61"])), rowsMax: 400),
         .storeDifferences(KnownDifferences()),
         .storeDifferences(KnownDifferences([.init(.max, name), .init(.unassigned, TableName(database: "a\nb\t'", table: nil))])),
     ])
-    func `a request is read as it was written`(request: VerifyRequest) { #expect(VerifyRequest(request.wireFields) == request) }
+    func `a request is read as it was written`(request: VerifyRequest) {
+        #expect(VerifyRequest(request.wireFields) == request && JSON.decode(JSON.encode(request)) == request)
+    }
 
     @Test(arguments: [
         [], ["drop"], ["hold", "x"], ["snapshot", "-1"], ["cut", "d", "t", "0", "0", "0"], ["sum", "d", "t", "1"], ["sum", "d", "t", "1", nil, "0"],
         ["list", "d", "t", "401", "0", "0"], ["keep"], ["keep", "2\0d"], ["keep", "x\0d\0t\0"], ["keep", "2\0d\0t"],
     ])
-    func `what is no request is refused`(fields: [String?]) { #expect(VerifyRequest(fields) == nil) }
+    func `what is no request is refused`(fields: [String?]) { #expect(VerifyRequest(fields)?.isWellFormed != true) }
 
     @Test func `a shape is read as it was written`() {
         let reply = VerifyReply(Self.shape, sequence: 12)
+        #expect(VerifyReply(schemaRows: reply.schemaRows) == reply && JSON.decode(JSON.encode(reply)) == reply)
         #expect(reply.schema == Self.shape)
         #expect(reply.appliedSequence == 12)
         #expect(VerifyReply(nil, sequence: 3).schema == nil)

@@ -1,7 +1,10 @@
 import ClusterModel
 import Consensus
+import JSONCoding
 import Telemetry
 import Testing
+
+@testable import Release030Peers
 
 @Suite struct JudgingTests {
     /// Of a master and these others; a `voting` one is the witness, and a `silent` one streamed a while ago.
@@ -14,7 +17,7 @@ import Testing
                 applied: .start, lagMs: 0,
                 lastSeenMs: state == "silent" ? 1001 : 0)
         }
-        let configuration = Configuration(stamp: Configuration.unknown.stamp, members: members)
+        let configuration = MemberSet(stamp: MemberSet.unknown.stamp, members: members)
         return Redundancy(nodes, heardWithinMs: 1000).failuresTolerated(in: configuration, copies: copies, inSync: inSync)
     }
 
@@ -33,7 +36,7 @@ import Testing
         (node.role, node.isServing, node.lagMs) = (.slave, true, 1500)
         #expect(["1.5s", "1499ms", "1GB"].map { Probe.replica.passes(node, lag: LagLimit($0)) } == [true, false, false])
         #expect(["16kB", "10", "", "-1", "1e3", "99999999999TB"].map { LagLimit($0) } == [.bytes(16384), .bytes(10), nil, nil, nil, nil])
-        #expect(NodeReport(rows: node.wireRows) == node)
+        #expect(NodeReport(rows: node.wireRows) == node && JSON.decode(JSON.encode(node)) == node)
     }
 
     @Test func `what was taken back is told with the change that cost it, however many came after`() {

@@ -149,6 +149,8 @@ struct ImportMachineTests {
         machine.copyAdvanced(toBytes: 250, elapsedSeconds: 10)
         #expect(machine.report.secondsLeft == 30)
         machine.recordChanged(record(.following))
-        #expect(machine.report.rows == [["phase", "following"], ["source", "mover@old:3306"]])
+        #expect(
+            machine.report.fields.map { [$0.name, $0.value] } == [["phase", "following"], ["source", "mover@old:3306"]]
+                && machine.report.notes.isEmpty)
     }
 }

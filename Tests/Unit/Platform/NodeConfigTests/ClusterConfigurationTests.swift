@@ -1,4 +1,5 @@
 import ClusterModel
+import Release030Commands
 import SystemIO
 import Testing
 
@@ -6,7 +7,7 @@ import Testing
 @testable import NodeConfig
 
 private func change(_ changes: [String: String?], _ version: Int, by author: String = "a") -> ClusterConfiguration {
-    ClusterConfiguration(changes, at: ClusterConfiguration.Stamp(version: version, author: author))
+    ClusterConfiguration(changes, revision: version, author: author)
 }
 
 private func inDirectory(_ body: (String) throws -> Void) throws {
@@ -21,18 +22,18 @@ struct ClusterConfigurationTests {
             .load(Array("{\(members)}".utf8), isOpenToOthers: false, cluster: cluster).get()
     }
 
-    @Test func `copies converge in any order, and the latest change of each key wins`() throws {
+    @Test func `copies of release 0_3_0 converge in any order, and the latest change of each key wins`() throws {
         for _ in 0..<200 {
             let values: [String?] = [nil, "", " x y ", "é"]
             let writes = (1...8).map { (key: "k\(Int.random(in: 0..<3))", value: values.randomElement() ?? nil, version: $0) }
             let merged = writes.shuffled().reduce(ClusterConfiguration()) { $0.merging(change([$1.key: $1.value], $1.version)) }
             var expected: [String: String] = [:]
             for write in writes { expected[write.key] = write.value }
-            #expect(merged.values == expected && ClusterConfiguration(text: merged.text) == merged)
+            #expect(merged.values == expected && ClusterConfiguration(releasedText: merged.releasedText)?.entries == merged.entries)
         }
         let (a, b) = (change(["x": "1", "y": "9"], 1, by: "a"), change(["x": "2", "y": nil], 1, by: "b"))
-        #expect(a.merging(b) == b && b.merging(a) == b)
-        #expect(["k", "k 0 a", "k x a", "k 1 a \u{1B}", "k 9223372036854775807 a"].allSatisfy { ClusterConfiguration(text: $0) == nil })
+        #expect(a.merging(b).entries == b.entries && b.merging(a) == b)
+        #expect(["k", "k 0 a", "k x a", "k 1 a \u{1B}", "k 9223372036854775807 a"].allSatisfy { ClusterConfiguration(releasedText: $0) == nil })
     }
 
     @Test func `the file and the environment override the cluster, which overrides the defaults`() throws {

@@ -1,6 +1,7 @@
 import ClusterModel
 import Testing
 
+@testable import JSONCoding
 @testable import NodeConfig
 
 /// Compares `Docs/Configuration.md` and `node.json.example` with the table of configuration keys.

@@ -1,5 +1,6 @@
 import Testing
 
+@testable import JSONCoding
 @testable import NodeConfig
 
 @Suite struct JSONReaderTests {

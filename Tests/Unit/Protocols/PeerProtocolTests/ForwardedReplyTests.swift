@@ -8,22 +8,22 @@ import TextProtocol
 /// What nodes tell each other of a statement that was forwarded.
 @Suite struct ForwardedReplyTests {
     private func read(_ kind: ForwardedReply.Kind, _ payload: [UInt8]) -> ForwardedReply? {
-        ([kind.rawValue] + payload).withUnsafeBytes { ForwardedReply($0, .frames) }
+        ([kind.rawValue] + payload).withUnsafeBytes { ForwardedReply($0) }
     }
 
-    private func roundTrip(_ part: ForwardedReply, _ version: ForwardingVersion) -> ForwardedReply? {
+    private func roundTrip(_ part: ForwardedReply) -> ForwardedReply? {
         var (packet, sequence) = ([UInt8](), UInt8(0))
-        part.encode(version, sequence: &sequence, into: &packet)
-        return Array(packet.dropFirst(Packet.headerBytes)).withUnsafeBytes { ForwardedReply($0, version) }
+        part.encode(sequence: &sequence, into: &packet)
+        return Array(packet.dropFirst(Packet.headerBytes)).withUnsafeBytes { ForwardedReply($0) }
     }
 
-    @Test(arguments: [ForwardingVersion.text, .frames]) func `the end of a result comes out as it went in`(version: ForwardingVersion) throws {
+    @Test func `the end of a result comes out as it went in`() throws {
         for position in [nil, .start, GTID("0-258-7").map { Position($0) }] {
             for more in [false, true] {
                 var end = ResultEnd()
                 (end.affectedRows, end.insertID, end.warningCount, end.status) = (70_000, .max, 3, [.autocommit, .inTransaction])
                 (end.infoMessage, end.position, end.hasMoreResults) = (Array("Rows matched: 1".utf8), position, more)
-                guard case .ended(let found)? = roundTrip(.ended(end), version) else { return #expect(Bool(false), "no end") }
+                guard case .ended(let found)? = roundTrip(.ended(end)) else { return #expect(Bool(false), "no end") }
                 #expect(found == end)
             }
         }
@@ -53,8 +53,8 @@ import TextProtocol
     }
 
     @Test func `whatever is cut short or of no kind is none`() {
-        #expect([UInt8]().withUnsafeBytes { ForwardedReply($0, .frames) } == nil)
-        #expect([UInt8]([99, 1]).withUnsafeBytes { ForwardedReply($0, .frames) } == nil)
+        #expect([UInt8]().withUnsafeBytes { ForwardedReply($0) } == nil)
+        #expect([UInt8]([99, 1]).withUnsafeBytes { ForwardedReply($0) } == nil)
         let whole = ReplyError(.noQuorum, "x").forwardingBytes
         for count in 0..<whole.count { #expect(read(.failed, Array(whole.prefix(count))) == nil) }
         #expect(read(.sessionState, [1]) == nil && read(.column, [3, 0x64]) == nil)

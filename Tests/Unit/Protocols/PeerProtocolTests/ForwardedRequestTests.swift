@@ -32,7 +32,7 @@ import Testing
         for text in ["utf8mb4_bin, sql_log_bin=0", "utf8mb4_bin;DO 1", "a'b"] {
             var bytes: [UInt8] = []
             ForwardedRequest.loginOptions(LoginOptions(countsFoundRows: false, sendsFiles: false, collation: text), isDriver: true).encode(
-                .frames, into: &bytes)
+                into: &bytes)
             #expect(bytes[4...].withUnsafeBytes { ForwardedRequest($0) } == nil)
         }
     }
@@ -40,7 +40,7 @@ import Testing
     @Test func `every request comes out of its frame as it went in`() throws {
         let requests = try Self.samples()
         var (bytes, reader, found) = ([UInt8](), PacketReader(payloadBytesMax: .max), [ForwardedRequest?]())
-        for request in requests { request.encode(.frames, into: &bytes) }
+        for request in requests { request.encode(into: &bytes) }
         bytes.withUnsafeBytes { reader.append($0) }
         while try reader.deliverNext({ found.append(ForwardedRequest($0)) }) {}
         #expect(found == requests)

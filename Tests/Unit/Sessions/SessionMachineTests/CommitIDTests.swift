@@ -53,7 +53,7 @@ import Testing
     }
 
     @Test func `a transaction is lost if the master answers that its database is down, whatever state it reports`() {
-        for level in [ForwardingLevel.current, .runOptions] {
+        for level in [ForwardingLevel.current, .checkedReplay] {
             var (machine, _) = committing(at: level)
             #expect(machine.replyPartReceived(.error(ReplyError(.databaseDown, "test"))) == .discard)
             let actions = machine.sessionStateReported(MasterSessionReport(pins: [], lexicalMode: .standard))
@@ -70,5 +70,4 @@ import Testing
         #expect(answer(&machine, .error(ReplyError(.databaseDown, "test"))) == ["disconnect", "\(retry)"])
     }
 
-    @Test func `a master of the previous release gets the ID first`() { #expect(committing(at: .runOptions).1 == ["ID"]) }
 }

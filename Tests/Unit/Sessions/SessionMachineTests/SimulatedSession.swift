@@ -1,6 +1,7 @@
 import ClusterModel
 import MySQLProtocol
 import StatementGate
+import Testing
 
 @testable import SessionMachine
 
@@ -33,6 +34,7 @@ struct SimulatedSession {
     var fault: Fault?
     /// Whether the master has stepped down, and refuses a commit's ID although it still reports the transaction.
     var refusesCommitID = false
+    private var sendsCommitID = false
     /// The writes that the server reports for each statement, besides those that its text shows.
     var hiddenWrites: TransactionWrites = []
     /// Whether the master reports more than release 0.1.0 does.
@@ -170,7 +172,10 @@ struct SimulatedSession {
             switch pending.removeFirst() {
             case .finish(let outcome): return outcome
             case .disconnect: remote = nil
-            case .sendInterrupt, .sendOptions, .closeIdleConnections: break
+            case .sendOptions(let options):
+                if case .send(.greeting)? = pending.first { Issue.record("options precede the greeting") }
+                sendsCommitID = options.commitID != nil
+            case .sendInterrupt, .closeIdleConnections: break
             case .connect where fault == .unreachable || !node.knowsMaster: pending += machine.state.forwarding.connectionLost(reason: "test")
             case .connect:
                 remote = Connection()
@@ -184,14 +189,18 @@ struct SimulatedSession {
 
     private mutating func answer(_ step: ForwardingStep) -> [ForwardingMachine.Action] {
         var failure: Fault?
-        if case .statement(let statement) = step {
+        let isRefused = refusesCommitID && sendsCommitID
+        sendsCommitID = false
+        if case .statement(let statement) = step, !isRefused {
             failure = fault.take()
             let runs = failure == nil || failure == .lostAfterRunning || failure == .lostAfterReplying
             if runs { remote = run(statement.classification, on: remote ?? Connection(), at: .master) }
         } else if fault == .lostBeforeSending {
             failure = fault.take()
         }
-        if case .commitID = step, refusesCommitID {
+        if isRefused {
+            _ = machine.state.forwarding.replyPartReceived(.error(ReplyError(.idGone, "test")))
+        } else if case .commitID = step, refusesCommitID {
             _ = machine.state.forwarding.replyPartReceived(.error(ReplyError(.notMaster, "test")))
         } else if failure == nil || failure == .lostAfterReplying {
             _ = machine.state.forwarding.replyPartReceived(.result(ResultEnd(position: masterPosition)))

@@ -13,7 +13,12 @@ struct RepositoryTests {
     private let key = Array("0123456789abcdef".utf8)
 
     private func open(key: [UInt8]?, format: Repository.Format = .second) throws -> Repository {
-        try Repository(store, location: "memory", key: key.map(Secret.init(trimming:)), founder: .init(name: "ddb", id: "id", format: format))
+        // Release 0.2.0 wrote this header, with a key that it did not trim.
+        if format == .first, let key, try store.find(repositoryHeaderName) == nil {
+            let check = Digests.hex(Digests.hmacSHA256(key: key, Array("ddbnode backup check id".utf8)))
+            try store.put(repositoryHeaderName, Fields.encode(["format": format.rawValue, "cluster": "ddb", "id": "id", "key": check]))
+        }
+        return try Repository(store, location: "memory", key: key.map(Secret.init(trimming:)), founder: .init(name: "ddb", id: "id"))
     }
 
     @Test func `an encrypted object opens only unchanged, under its name and with its key`() throws {

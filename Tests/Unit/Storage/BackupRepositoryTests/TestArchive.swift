@@ -33,7 +33,10 @@ struct TestArchive {
 
     init(format: Repository.Format = .second) throws {
         store.behaviour.withLock { $0.refusesOverwrites = format == .second }
-        repository = try Repository(store, location: "memory", key: nil, founder: .init(name: "ddb", id: "id", format: format))
+        if format == .first {
+            try store.put(repositoryHeaderName, Fields.encode(["format": format.rawValue, "cluster": "ddb", "id": "id", "key": "none"]))
+        }
+        repository = try Repository(store, location: "memory", key: nil, founder: .init(name: "ddb", id: "id"))
         _ = try History(creating: Self.id, in: repository, after: .start)
     }
 

@@ -1,0 +1,115 @@
+import ClusterModel
+import NodeConfig
+import StatementGate
+
+/// The global variables that clients have set for the whole cluster, and the SQL that stores them in `ddbnode.settings` and applies them.
+///
+/// The master creates the table through the binlog when it first needs it, so that a slave of an older release receives it too.
+package struct StoredGlobals: Equatable {
+    package struct Setting: Equatable, Sendable {
+        package let name: String
+        package let value: String?
+        /// Settings are applied in the order in which they were made, because some variables change others.
+        let sequence: UInt64
+    }
+
+    static let schedulerVariable: String = "event_scheduler"
+    static let selectSQL: String = "SELECT name, value, sequence FROM ddbnode.settings ORDER BY sequence"
+    package static let createTableSQL: String = """
+        CREATE TABLE IF NOT EXISTS ddbnode.settings (name VARCHAR(64) CHARACTER SET ascii NOT NULL PRIMARY KEY, \
+        value TEXT CHARACTER SET utf8mb4 NULL, sequence BIGINT UNSIGNED NOT NULL) ENGINE=InnoDB
+        """
+
+    package private(set) var all: [Setting] = [] { didSet { index() } }
+    /// The settings by the one name of their option.
+    private var byOption: [String: [Setting]] = [:]
+
+    init(rows: [[String?]] = []) {
+        all = rows.compactMap { row in
+            guard row.count == 3, let name = row[0], GlobalAssignment.isClusterWide(name), let sequence = row[2].flatMap({ UInt64($0) }) else {
+                return nil
+            }
+            return Setting(name: name, value: row[1], sequence: sequence)
+        }
+        index()
+    }
+
+    private mutating func index() { byOption = Dictionary(grouping: all) { DatabaseOption.plainName(of: $0.name) } }
+
+    subscript(name: String) -> Setting? { byOption[DatabaseOption.plainName(of: name)]?.first { $0.name == name } }
+
+    /// Returns these settings after those of the server's options, which they override.
+    func following(_ options: [Setting]) -> StoredGlobals {
+        var combined: StoredGlobals = self
+        combined.all = options.filter { names(ofOption: DatabaseOption.plainName(of: $0.name)).isEmpty } + all
+        return combined
+    }
+
+    /// Returns the stored names under which a client has set the option, or one that the server derives from it.
+    func names(ofOption option: String) -> [String] {
+        let affected: [String] = option == "query_cache_size" ? [option] : DatabaseOption.names(affectedBy: option)
+        return affected.flatMap { byOption[$0] ?? [] }.map(\.name)
+    }
+
+    /// Returns the statements that store the assignments, with the values that the server has now.
+    func storingSQL(_ assignments: [GlobalAssignment], current: GlobalVariables) -> [String] {
+        var statements: [String] = []
+        var sequence: UInt64 = all.last?.sequence ?? 0
+        for assignment in assignments where GlobalAssignment.isClusterWide(assignment.name) {
+            guard let variable = current[assignment.name] else { continue }
+            sequence += 1
+            // The row of another spelling would come back if this one were removed.
+            let others: [Setting] = byOption[DatabaseOption.plainName(of: assignment.name)]?.filter { $0.name != assignment.name } ?? []
+            statements += others.map { Self.deletingSQL(name: $0.name) }
+            let name = Quoting.stringLiteral(assignment.name)
+            let value = variable.value.map { Quoting.stringLiteral($0) } ?? "NULL"
+            statements.append(
+                assignment.isDefault
+                    ? Self.deletingSQL(name: assignment.name) : "REPLACE INTO ddbnode.settings VALUES (\(name), \(value), \(sequence))")
+        }
+        guard !statements.isEmpty else { return [] }
+        return (all.isEmpty ? [Self.createTableSQL] : []) + ["START TRANSACTION"] + statements + ["COMMIT"]
+    }
+
+    static func deletingSQL(name: String) -> String { "DELETE FROM ddbnode.settings WHERE name = \(Quoting.stringLiteral(name))" }
+
+    /// Returns the statements that store a value which no server has yet. Every node then applies it.
+    package static func storingSQL(name: String, value: String) -> [String] { [createTableSQL, replacingSQL(name: name, value: value)] }
+
+    package static func replacingSQL(name: String, value: String) -> String {
+        "REPLACE INTO ddbnode.settings SELECT \(Quoting.stringLiteral(name)), \(Quoting.stringLiteral(value)), COALESCE(MAX(sequence), 0) + 1 FROM ddbnode.settings"
+    }
+
+    /// Returns the statements that take a server from `applied` to these settings. The event scheduler depends on the role, and is left out.
+    ///
+    /// - Parameters:
+    ///   - reset: further variables that return to their option's value, unless they are set.
+    ///   - again: the variables to set even if their values have not changed.
+    func applyingSQL(after applied: StoredGlobals, reset: [String], again: [String] = [], atStart: GlobalVariables) -> [(name: String, sql: String)] {
+        let removed = (applied.all.map(\.name) + reset).filter { self[$0] == nil }
+        let changed = removed.isEmpty ? all.filter { applied[$0.name] != $0 || reset.contains($0.name) || again.contains($0.name) } : all
+        let values = removed.map { ($0, atStart[$0]?.value) } + changed.map { ($0.name, $0.value) }
+        return values.compactMap { name, value in
+            // Another version of MariaDB may lack the variable.
+            guard name != Self.schedulerVariable, let variable = atStart[name] else { return nil }
+            let literal = value.map { variable.isNumeric && Double($0) != nil ? $0 : Quoting.stringLiteral($0) } ?? "NULL"
+            return (name, "SET GLOBAL \(Quoting.identifier(name))=\(literal)")
+        }
+    }
+}
+
+/// The values of a server's dynamic global variables, by lowercase name.
+struct GlobalVariables {
+    static let selectSQL: String = """
+        SELECT LOWER(VARIABLE_NAME), GLOBAL_VALUE, VARIABLE_TYPE FROM information_schema.SYSTEM_VARIABLES \
+        WHERE READ_ONLY = 'NO' AND VARIABLE_SCOPE <> 'SESSION ONLY'
+        """
+
+    private var variables: [String: (value: String?, isNumeric: Bool)] = [:]
+
+    init(rows: [[String?]]) {
+        for row in rows where row.count == 3 { variables[row[0] ?? ""] = (row[1], row[2]?.contains("INT") == true || row[2] == "DOUBLE") }
+    }
+
+    subscript(name: String) -> (value: String?, isNumeric: Bool)? { variables[name] }
+}

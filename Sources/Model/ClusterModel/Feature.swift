@@ -1,0 +1,13 @@
+/// An ability that a process announces to its peers. A peer ignores the features that it does not know, and release 0.3.0 announces none.
+package struct Feature: RawRepresentable, Hashable, Codable, Sendable {
+    /// The process reads and writes control messages as JSON.
+    package static let controlMessages: Feature = Feature(rawValue: "control-messages")
+    /// As master, the node orders the changes of the cluster's configuration.
+    package static let orderedConfiguration: Feature = Feature(rawValue: "ordered-configuration")
+    /// The features of this release.
+    package static let all: [Feature] = [controlMessages, orderedConfiguration]
+
+    package let rawValue: String
+
+    package init(rawValue: String) { self.rawValue = rawValue }
+}

@@ -1,0 +1,36 @@
+/// Rows of text as one hexadecimal word. Release 0.3.0 sends it in dot commands, and `ddbnode.import` and the record of a restore store it.
+package enum CommandMessage {
+    package static func encode(_ rows: [[String]]) -> String {
+        let digits = Array("0123456789abcdef".utf8)
+        let hexadecimal = { (field: String) in String(decoding: field.utf8.flatMap { [digits[Int($0 >> 4)], digits[Int($0 & 15)]] }, as: UTF8.self) }
+        return rows.map { $0.map(hexadecimal).joined(separator: ",") }.joined(separator: "/")
+    }
+
+    /// Returns nil if the text is malformed.
+    package static func decode(_ text: some StringProtocol) -> [[String]]? {
+        var rows: [[String]] = []
+        for row in text.utf8.split(separator: UInt8(ascii: "/")) {
+            var fields: [String] = []
+            for field in row.split(separator: UInt8(ascii: ","), omittingEmptySubsequences: false) {
+                let digits = field.compactMap { Character(Unicode.Scalar($0)).hexDigitValue }
+                guard digits.count == field.count, digits.count % 2 == 0 else { return nil }
+                fields.append(
+                    String(decoding: stride(from: 0, to: digits.count, by: 2).map { UInt8(digits[$0] << 4 | digits[$0 + 1]) }, as: UTF8.self))
+            }
+            rows.append(fields)
+        }
+        return rows
+    }
+
+    /// Encodes a row of name and value for each value that is not nil.
+    static func encode(fields: KeyValuePairs<String, String?>) -> String {
+        encode(fields.compactMap { name, value in value.map { [name, $0] } })
+    }
+
+    /// Decodes rows of name and value. A malformed text has none.
+    static func fields(in text: some StringProtocol) -> [String: String] { fields(in: decode(text) ?? []) }
+
+    static func fields(in rows: [[String]]) -> [String: String] {
+        Dictionary(rows.filter { $0.count == 2 }.map { ($0[0], $0[1]) }) { first, _ in first }
+    }
+}

@@ -1,0 +1,25 @@
+import ComponentHarness
+import EventLoop
+import NodeCore
+import Testing
+
+struct RoleScopeTests {
+    @LoopActor private final class Role { var calls = 0 }
+    @LoopActor private final class Observer { weak var role: Role? }
+
+    @Test func `a role that has ended gets no callback, and its timers do not keep it alive`() async throws {
+        let result: [Int] = try await answer("the role is released") { loop, done in
+            let (scope, role, observer) = (RoleScope(loop), Role(), Observer())
+            observer.role = role
+            let reply = scope.callback(role) { (role, count: Int) in role.calls += count }
+            scope.after(milliseconds: 60_000) { role.calls += 100 }
+            reply(1)
+            scope.end(role)
+            reply(10)
+            scope.after(milliseconds: 0) { role.calls += 1000 }
+            let calls = role.calls
+            loop.after(milliseconds: 1) { loop.after(milliseconds: 1) { done([calls, observer.role == nil ? 0 : 1]) } }
+        }
+        #expect(result == [1, 0])
+    }
+}
