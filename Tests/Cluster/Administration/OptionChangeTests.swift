@@ -15,6 +15,7 @@ extension ClusterTier {
                 try machines.waitUntilHealthy("n1/")
                 try alternate(setup)
                 refuse(setup)
+                try followDependencies(setup)
                 try fail(setup)
             }
         }
@@ -55,6 +56,23 @@ extension ClusterTier {
             ] { setup.fail("config set n1/ database.options.\(option)", saying: reason) }
             setup.succeed("config get n1/", saying: "no values")
             setup.succeed("config set n1/ database.options.thread_cache_size 99999 --force", saying: "in effect on nodes 1, 2 and 3")
+        }
+
+        /// Node 2 is master, and a restarted node applies all stored values again.
+        private func followDependencies(_ setup: InitializedNodes) throws {
+            setup.succeed("config set n1/ database.options.character_set_server latin2", saying: "in effect")
+            for assignment in [
+                "innodb_io_capacity_max = 9000", "innodb_io_capacity = 8000", "innodb_io_capacity_max = 400", "innodb_io_capacity_max = 8500",
+                "collation_server = utf8mb4_bin",
+            ] { setup.succeed("console n2/ -e 'SET GLOBAL \(assignment)'", saying: "") }
+            setup.succeed("config get n2/ database.options.character_set_server", saying: "it was set to latin2")
+            setup.succeed("console n2/ -e 'SET GLOBAL character_set_server = DEFAULT'", saying: "")
+            setup.succeed("restart n1/ 3 --yes", saying: "Done.")
+            for id in 1...3 {
+                try waitUntil("node \(id) agrees") {
+                    query(setup, id, "SELECT CONCAT(@@innodb_io_capacity, ' ', @@global.collation_server)") == "400 latin2_general_ci"
+                }
+            }
         }
 
         private func fail(_ setup: InitializedNodes) throws {

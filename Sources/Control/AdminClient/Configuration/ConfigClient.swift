@@ -50,7 +50,7 @@ package struct ConfigClient {
         let lines: [String] =
             found.isEmpty
             ? ["The cluster has no \(onlyOptions ? "server options" : "values") of its own. ddbnode config set adds one."]
-            : StatusScreen.table(["KEY", "VALUE", "FROM"], found.map { [$0.key, $0.clusterValue, source($0)] })
+            : StatusScreen.table(["KEY", "VALUE", "FROM"], found.map { [$0.key, Self.clipped($0.clusterValue), source($0)] })
         terminal.result(
             lines,
             json: .object([
@@ -68,7 +68,9 @@ package struct ConfigClient {
         let rows: [[String?]] = changes.map { [$0.time.text, $0.key, $0.value, $0.formerValue, $0.command, $0.author] }
         let names: [String] = ["time", "key", "value", "former_value", "command", "by"]
         terminal.result(
-            rows.isEmpty ? ["No change is on record."] : StatusScreen.table(["TIME", "KEY", "VALUE", "FORMER", "COMMAND", "BY"], rows),
+            rows.isEmpty
+                ? ["No change is on record."]
+                : StatusScreen.table(["TIME", "KEY", "VALUE", "FORMER", "COMMAND", "BY"], rows.map { $0.map(Self.clipped) }),
             json: .object([
                 ("changes", .list(rows.map { .object(zip(names, $0).map { ($0, $0.hasSuffix("value") ? JSON(inferredFrom: $1) : .text($1)) }) }))
             ]))
@@ -80,9 +82,10 @@ package struct ConfigClient {
         let clusterValue: String? = newest.first { $0.key == key }?.clusterValue
         let isCommon: Bool = Set(found.map(\.setting.value)).count == 1
         let isUnset: Bool = clusterValue == nil && isCommon && found.first?.setting.value == nil
-        let variable: String? =
-            isUnset ? ClusterKeys.option(in: key).flatMap { try? client.send(.config(.variable(name: $0)), to: newestNode)[$0] } : nil
-        let value: String? = clusterValue ?? (isCommon ? found.first?.setting.value : nil) ?? variable
+        let variable: String? = isUnset ? variable(of: key) : nil
+        let isApplied: Bool = newest.first { $0.key == key }?.state == .applied
+        let adjusted: String? = isApplied ? clusterValue.flatMap { adjustedValue(of: key, from: $0) } : nil
+        let value: String? = adjusted ?? clusterValue ?? (isCommon ? found.first?.setting.value : nil) ?? variable
         let origin: String =
             clusterValue == nil
             ? found.first?.setting.origin ?? ""
@@ -99,10 +102,27 @@ package struct ConfigClient {
             variable != nil
                 ? "No option sets it. This is the value in the master's database."
                 : Self.place(origin).map { "It comes from \($0)." } ?? "It is the built-in default.")
+        if adjusted != nil { terminal.warn("it was set to \(clusterValue ?? ""), which the server has adjusted, or another variable has changed") }
         for (node, setting) in found where setting.state != .applied {
             terminal.warn("node \(node) runs with \(setting.value ?? "the default"): \(remark(setting))")
         }
     }
+
+    private func variable(of key: String) -> String? {
+        ClusterKeys.option(in: key).flatMap { try? client.send(.config(.variable(name: $0)), to: newestNode)[$0] }
+    }
+
+    /// Returns the database's value if it is another number or another name. A list or a switch has too many spellings for a comparison.
+    private func adjustedValue(of key: String, from wanted: String) -> String? {
+        guard let actual = variable(of: key) else { return nil }
+        let numbers: [Double] = [wanted, actual].compactMap { DatabaseOption(name: key, value: $0).number }
+        if numbers.count == 2 { return abs(numbers[0] - numbers[1]) > 1e-6 ? actual : nil }
+        let isName: Bool = key.hasSuffix(".character_set_server") || key.hasSuffix(".collation_server")
+        return isName && wanted.lowercased() != actual ? actual : nil
+    }
+
+    /// A long value would widen every row of a table.
+    private static func clipped(_ value: String?) -> String? { value.map { $0.count > 100 ? $0.prefix(99) + "…" : $0 } }
 
     /// Returns the exit code.
     package func diff() -> Int32 {
@@ -177,7 +197,11 @@ package struct ConfigClient {
         for (key, value) in changes.sorted(by: { $0.key < $1.key }) {
             let found: [Row] = rows(of: key, in: reports)
             all += found
-            lines.append(value.map { "The cluster's \(key) is \($0)." } ?? "The cluster has no value for \(key).")
+            if value == nil, session.reports.values.allSatisfy({ $0[key]?.clusterValue == nil }) {
+                lines.append("The cluster had no value for \(key), so nothing has changed.")
+                continue
+            }
+            lines.append(value.map { "The cluster's \(key) is \($0.isEmpty ? "empty" : $0)." } ?? "The cluster has no value for \(key).")
             let applied: [Int] = found.filter { $0.setting.state == .applied && !$0.setting.isFromSetGlobal }.map(\.node)
             if !applied.isEmpty { lines.append("That is in effect on \(nodeList(applied)).") }
             for (node, setting) in found where setting.isFromSetGlobal {

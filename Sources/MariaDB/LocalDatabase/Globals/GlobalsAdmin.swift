@@ -97,7 +97,9 @@ package import StatementGate
     package func store(_ assignments: [GlobalAssignment], _ done: @escaping LocalDatabase.ResultHandler<Void>) {
         guard !assignments.isEmpty else { return done(.success(())) }
         if assignments.contains(where: { $0.name == StoredGlobals.schedulerVariable }) { isSchedulerOn = nil }
-        readRows(GlobalVariables.selectSQL, else: done) { [self] in write(stored.storingSQL(assignments, current: GlobalVariables(rows: $0)), done) }
+        readRows(GlobalVariables.selectSQL, else: done) { [self] in
+            write(stored.storingSQL(assignments, current: GlobalVariables(rows: $0), refused: Set(refusals.keys)), done)
+        }
     }
 
     /// On the master: see `RecordedConfiguration`.

@@ -52,22 +52,31 @@ package struct StoredGlobals: Equatable {
     }
 
     /// Returns the statements that store the assignments, with the values that the server has now.
-    func storingSQL(_ assignments: [GlobalAssignment], current: GlobalVariables) -> [String] {
-        var statements: [String] = []
+    ///
+    /// - Parameter refused: the stored variables whose values this server does not have.
+    func storingSQL(_ assignments: [GlobalAssignment], current: GlobalVariables, refused: Set<String> = []) -> [String] {
+        let shared: [GlobalAssignment] = assignments.filter { GlobalAssignment.isClusterWide($0.name) && current[$0.name] != nil }
+        guard !shared.isEmpty else { return [] }
         var sequence: UInt64 = all.last?.sequence ?? 0
-        for assignment in assignments where GlobalAssignment.isClusterWide(assignment.name) {
-            guard let variable = current[assignment.name] else { continue }
+        func replacingSQL(_ name: String) -> String {
             sequence += 1
-            // The row of another spelling would come back if this one were removed.
-            let others: [Setting] = byOption[DatabaseOption.plainName(of: assignment.name)]?.filter { $0.name != assignment.name } ?? []
-            statements += others.map { Self.deletingSQL(name: $0.name) }
-            let name = Quoting.stringLiteral(assignment.name)
-            let value = variable.value.map { Quoting.stringLiteral($0) } ?? "NULL"
-            statements.append(
-                assignment.isDefault
-                    ? Self.deletingSQL(name: assignment.name) : "REPLACE INTO ddbnode.settings VALUES (\(name), \(value), \(sequence))")
+            let value: String = current[name]?.value.map { Quoting.stringLiteral($0) } ?? "NULL"
+            return "REPLACE INTO ddbnode.settings VALUES (\(Quoting.stringLiteral(name)), \(value), \(sequence))"
         }
-        guard !statements.isEmpty else { return [] }
+        // The row of another spelling would come back if this one were removed.
+        let replaced: [[String]] = shared.map { assignment in
+            let option: String = DatabaseOption.plainName(of: assignment.name)
+            return assignment.isDefault ? names(ofOption: option) : byOption[option]?.map(\.name) ?? []
+        }
+        // An assignment can change other variables, whose former values a restarted node would otherwise get back.
+        let excluded: Set<String> = refused.union(replaced.joined()).union([Self.schedulerVariable])
+        var statements: [String] = all.filter { setting in
+            !excluded.contains(setting.name) && current[setting.name].map { $0.value != setting.value } == true
+        }.map { replacingSQL($0.name) }
+        for (assignment, names) in zip(shared, replaced) {
+            statements += names.filter { $0 != assignment.name }.map(Self.deletingSQL)
+            statements.append(assignment.isDefault ? Self.deletingSQL(name: assignment.name) : replacingSQL(assignment.name))
+        }
         return (all.isEmpty ? [Self.createTableSQL] : []) + ["START TRANSACTION"] + statements + ["COMMIT"]
     }
 
@@ -86,7 +95,7 @@ package struct StoredGlobals: Equatable {
     ///   - reset: further variables that return to their option's value, unless they are set.
     ///   - again: the variables to set even if their values have not changed.
     func applyingSQL(after applied: StoredGlobals, reset: [String], again: [String] = [], atStart: GlobalVariables) -> [(name: String, sql: String)] {
-        let removed = (applied.all.map(\.name) + reset).filter { self[$0] == nil }
+        let removed = (applied.all.map(\.name) + reset).filter { self[$0] == nil }.flatMap(DatabaseOption.names(affectedBy:))
         let changed = removed.isEmpty ? all.filter { applied[$0.name] != $0 || reset.contains($0.name) || again.contains($0.name) } : all
         let values = removed.map { ($0, atStart[$0]?.value) } + changed.map { ($0.name, $0.value) }
         return values.compactMap { name, value in
