@@ -97,7 +97,10 @@ def repeated(sql: str) -> Callable[[Login], object]:
 def repeated_logins(login: Login) -> object:
     def once() -> int:
         client = attempt(login)
-        return client if isinstance(client, int) else client.close() or 0
+        if isinstance(client, int):
+            return client
+        client.close()
+        return 0
 
     return once(), first_error(once)
 

@@ -139,7 +139,7 @@ def compare_limits(binary: str, nodes: Cluster, stock: Path) -> None:
         assignments = [f"SET GLOBAL {variable} = {value}" for variable, value in limit.variables.items()]
         on_stock(assignments)
         expected = limits.observe(name, {"stock": stock}, on_stock, serial)["stock"]
-        if limit.variables and next(turns):
+        if len(limit.variables) > 0 and next(turns):
             require(not (refused := configure(binary, nodes.master(), limit.variables)), f"config set refuses {refused}")
         else:
             on_cluster(assignments or ["DO 0"])
