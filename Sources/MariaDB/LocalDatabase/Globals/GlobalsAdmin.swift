@@ -89,7 +89,15 @@ package import StatementGate
         connection.query(sql) { [self] result in
             if case .failure(let error) = result, error.lostConnection { return done(.failure(error)) }
             if case .failure(let error) = result { refusals[name] = error.messageText } else { refusals[name] = nil }
-            apply(statements.dropFirst(), done)
+            guard refusals[name] == nil, stored[name] == nil, let isOn = ["ON": true, "OFF": false][options.first { $0.name == name }?.value ?? ""]
+            else {
+                return apply(statements.dropFirst(), done)
+            }
+            // The server ignores some switches that it cannot change now.
+            connection.query("SELECT @@GLOBAL.\(Quoting.identifier(name))") { [self] result in
+                if (try? result.get())?.firstField == (isOn ? "0" : "1") { refusals[name] = "the server has kept its value" }
+                apply(statements.dropFirst(), done)
+            }
         }
     }
 
