@@ -39,5 +39,5 @@ package enum AdminReply: Equatable, Codable, Sendable {
     package subscript(name: String) -> String? { if case .values(let values) = self { values[name] } else { nil } }
 }
 
-/// A step of `ddbnode rotate`. Those of a secret's rotation come with the new secret, in Base64.
+/// A step of `ddbnode rotate`. The steps of a secret's rotation carry the new secret, in Base64.
 package enum RotationAction: String, Codable, Sendable { case accept, use, retire, certificate }

@@ -17,7 +17,7 @@ package final class ClusterClient {
 
     private let access: NodeAccess
     private var connection: CommandConnection?
-    /// Those of the node at the other end of `connection`, once it has been asked.
+    /// The features of the node at the other end of `connection`. It is nil until that node has been asked.
     private var features: [Feature]?
 
     package init(_ access: NodeAccess) { self.access = access }

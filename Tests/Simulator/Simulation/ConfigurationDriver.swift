@@ -14,7 +14,7 @@ enum ConfigurationMessage {
     case copy(ClusterConfiguration?), verdict(ConfigurationWriter.Verdict)
 }
 
-/// What the operator was told about each change. Every change sets a key of its own.
+/// The outcome that the operator got for each change. Every change sets a key of its own.
 struct ConfigurationLedger {
     var count: Int = 0
     var stored: [String: Epoch] = [:]
