@@ -7,9 +7,10 @@ import select
 import time
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 from typing import NamedTuple
 
-from ScriptHarness.checks import CheckError
+from ScriptHarness.checks import CheckError, wait
 
 from .client import Address, Client, LoginError
 
@@ -67,17 +68,28 @@ def idle_transaction(login: Login) -> object:
         return error, False
 
 
+def updating_session(login: Login, **options: bool) -> Client | int:
+    client = attempt(login, **options)
+    if isinstance(client, Client) and (error := client.run("UPDATE limited.t SET v = 0").error):
+        client.close()
+        return error
+    return client
+
+
 def concurrent_logins(login: Login) -> object:
+    def admitted(interactive: bool) -> Client | None:
+        client = updating_session(login, interactive=interactive)
+        return client if isinstance(client, Client) else None
+
     seen = []
-    # An idle connection of the pool must not take the place of a session.
+    # An idle connection of the pool must not take the place of a session. The sessions of the round before may still be ending.
     for _ in range(3):
-        clients = [attempt(login, interactive=number == 1) for number in range(3)]
-        for client in clients:
-            seen.append(client if isinstance(client, int) else client.run("UPDATE limited.t SET v = 0").error)
-        for client in clients:
+        clients = [wait("a session within the limit is admitted", partial(admitted, interactive), seconds=3) for interactive in (False, True)]
+        third = updating_session(login)
+        seen.append(third if isinstance(third, int) else 0)
+        for client in (*clients, third):
             if isinstance(client, Client):
                 client.close()
-        time.sleep(0.2)
     return seen
 
 
@@ -88,10 +100,21 @@ def first_error(action: Callable[[], int]) -> int:
 
 def repeated(sql: str) -> Callable[[Login], object]:
     def probe(login: Login) -> object:
+        # The pool resets the connection of this session, and a server forgets the account's limits at a reset.
         with login() as client:
-            return client.run(sql).error, first_error(lambda: client.run(sql).error)
+            first = client.run(sql).error, client.run("SET @kept = 1").error
+        with login() as client:
+            return first, first_error(lambda: client.run(sql).error)
 
     return probe
+
+
+def repeated_in_new_sessions(login: Login) -> object:
+    def once() -> int:
+        with login() as client:
+            return client.run("UPDATE limited.t SET v = v + 1").error
+
+    return once(), first_error(once)
 
 
 def repeated_logins(login: Login) -> object:
@@ -114,6 +137,7 @@ LIMITS = {
     "MAX_USER_CONNECTIONS": Limit({}, "WITH MAX_USER_CONNECTIONS 2", concurrent_logins),
     "MAX_QUERIES_PER_HOUR": Limit({}, "WITH MAX_QUERIES_PER_HOUR 40", repeated("SELECT v FROM limited.t")),
     "MAX_UPDATES_PER_HOUR": Limit({}, "WITH MAX_UPDATES_PER_HOUR 20", repeated("UPDATE limited.t SET v = v + 1")),
+    "MAX_UPDATES_PER_HOUR in short sessions": Limit({}, "WITH MAX_UPDATES_PER_HOUR 20", repeated_in_new_sessions),
     "MAX_CONNECTIONS_PER_HOUR": Limit({}, "WITH MAX_CONNECTIONS_PER_HOUR 10", repeated_logins),
 }
 

@@ -107,6 +107,9 @@ package final class ConnectAttempt {
             packetLogin = nil
             self.connection = connection
             if target.keepsAccountLimits {
+                connection.query("SHOW CREATE USER") { [weak connection] in
+                    connection?.login.hasHourlyLimit = (try? $0.get())?.firstField?.contains(#/\sMAX_(QUERIES|UPDATES)_PER_HOUR \d+[^']*$/#) == true
+                }
                 // Without such a limit there is no row, so FOUND_ROWS() stays 0.
                 connection.query("SELECT @@max_statement_time FROM DUAL WHERE @@max_statement_time <> @@GLOBAL.max_statement_time LIMIT 1") {
                     [weak connection] in

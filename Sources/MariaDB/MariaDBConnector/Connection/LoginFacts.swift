@@ -9,6 +9,8 @@ package struct LoginFacts {
     var connectionLimit: ConnectionLimit?
     /// The account's `MAX_STATEMENT_TIME`, which a server applies only at a login.
     var statementSecondsMax: Double?
+    /// Whether the account has `MAX_QUERIES_PER_HOUR` or `MAX_UPDATES_PER_HOUR`, which a server no longer applies after a reset.
+    var hasHourlyLimit: Bool = false
     /// See `VerifiedLogin.requiresOnlyPassword`.
     var requiresOnlyPassword: Bool = false
     /// The account's stored `ed25519` or `parsec` credential. The client can derive the same value from its password,

@@ -167,8 +167,9 @@ package final class ConnectionPool {
     private func addToPool(_ connection: MariaDBConnection, isNew: Bool = false) {
         checkPrivilegeGeneration()
         markNotInUse(connection)
+        let hasLostLimit: Bool = connection.login.hasHourlyLimit && connection.resetCount > 0
         // The node's role, and with it the setup statements, may have changed since the connection was opened.
-        guard connection.isIdle, !isClosed, isCurrent(connection), let target else {
+        guard connection.isIdle, !isClosed, isCurrent(connection), !hasLostLimit, let target else {
             close(connection)
             return openForWaiters()
         }
