@@ -93,13 +93,10 @@ package struct AdminGateway {
         case .reach, .relayed(_, .reach):
             done(client.isOperator ? nil : ReplyError(.adminRefused, "an account may not run .reach: connect through the node's data directory"))
         case .acknowledge, .history, .inspect, .createToken, .createGatewayToken, .listTokens, .revokeToken, .revokeGatewayKey, .control, .released,
-            .relayed:
+            .relayed, .events, .digests, .sessions, .settings, .remove, .setVote, .rebuild, .promote, .promoteAfterSiteLoss, .switchover, .pause,
+            .resume, .reload, .restart, .shutdown:
             Privilege.operateCluster.check(client, done: done)
         case .verify(let scope): Privilege.read(scope).check(client, done: done)
-        case .events, .digests, .sessions, .settings, .remove, .setVote, .rebuild, .promote, .promoteAfterSiteLoss, .switchover, .pause, .resume,
-            .reload,
-            .restart, .shutdown:
-            Privilege.operateCluster.check(client, done: done)
         }
     }
 

@@ -4,7 +4,7 @@ import Digests
 
 /// The reply to a valid join token: everything that a new node needs in order to write its configuration.
 package struct JoinGrant: Equatable, Sendable {
-    /// The issuer's settings, with the cluster's values kept apart so that they can still change.  A gateway gets none.
+    /// The issuer's settings, with the cluster's values kept apart so that they can still change. A gateway gets none.
     package struct Layers: Equatable, Sendable {
         /// The text of the cluster's configuration.
         package let cluster: String

@@ -33,7 +33,7 @@ package struct ImportWorker: Sendable {
             (received.request == .status ? queries : changes).async {
                 let answer: ImportAnswer
                 do throws(OperationFailure) { answer = try worker.answer(received.request) } catch { answer = .refused(error.description) }
-                write(.answered(number: received.number, answer))
+                write(.answered(number: received.number, answer: answer))
             }
         }
         _exit(0)

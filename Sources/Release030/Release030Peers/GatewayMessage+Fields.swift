@@ -45,7 +45,7 @@ extension GatewayMessage {
             guard let epoch = UInt64(fields[1]), let timeoutMs = Int(fields[3]) else { return nil }
             self = .heartbeat(Heartbeat(epoch: epoch, knowsMaster: fields[2] == "true", electionTimeoutMs: timeoutMs, slot: UInt32(fields[4])))
         case ("members", 2...): self = .members(cluster: fields[1], addresses: pairs(from: 2).compactMapValues { NodeAddress($0) })
-        case ("defaults", 3...): self = .defaults(version: fields[1], replay: fields[2], pairs(from: 3))
+        case ("defaults", 3...): self = .defaults(version: fields[1], replay: fields[2], variables: pairs(from: 3))
         case ("kill", 5...):
             guard let request = Int(fields[1]), let id = UInt32(fields[2]) else { return nil }
             let user: String? = fields[4].isEmpty ? nil : String(decoding: fields[4].utf8.dropFirst(), as: UTF8.self)

@@ -16,6 +16,7 @@ extension ClusterTier {
                 try alternate(setup)
                 refuse(setup)
                 try followDependencies(setup)
+                try overrideBlocked(setup)
                 try fail(setup)
             }
         }
@@ -55,7 +56,7 @@ extension ClusterTier {
                 ("sql_select_limit 5", "SET GLOBAL"),
             ] { setup.fail("config set n1/ database.options.\(option)", saying: reason) }
             setup.succeed("config get n1/", saying: "no values")
-            setup.succeed("config set n1/ database.options.thread_cache_size 99999 --force", saying: "in effect on nodes 1, 2 and 3")
+            setup.succeed("config set n1/ database.options.thread_cache_size 99999 --force", saying: "has adjusted it to")
         }
 
         /// Node 2 is master, and a restarted node applies all stored values again.
@@ -73,6 +74,19 @@ extension ClusterTier {
                     query(setup, id, "SELECT CONCAT(@@innodb_io_capacity, ' ', @@global.collation_server)") == "400 latin2_general_ci"
                 }
             }
+        }
+
+        /// A read lock keeps the master from storing a SET GLOBAL.
+        private func overrideBlocked(_ setup: InitializedNodes) throws {
+            try setup.machines.start("lock", [], ["console", "n2/", "-e", "FLUSH TABLES WITH READ LOCK; SELECT SLEEP(100)"])
+            try waitUntil("the lock is held") { setup.machines.shell("ddbnode console n2/ -e 'SHOW PROCESSLIST'").output.contains("SLEEP(100)") }
+            setup.succeed("console n2/ -e 'SET GLOBAL long_query_time = 5'", saying: "")
+            setup.succeed("config set n2/ \(key) 6", saying: "is 6")
+            setup.machines.kill("lock")
+            setup.succeed("console n2/ -e 'SET GLOBAL max_error_count = 65'", saying: "")
+            try waitUntil("node 3 has the later assignment") { query(setup, 3, "SELECT @@max_error_count") == "65" }
+            try require(setup, "6")
+            setup.succeed("config unset n1/ \(key)", saying: "no value")
         }
 
         private func fail(_ setup: InitializedNodes) throws {

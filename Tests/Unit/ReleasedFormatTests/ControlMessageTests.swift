@@ -81,7 +81,7 @@ struct ControlMessageTests {
             .standing(.init(uuid: "u", promotion: .init(id: 1, atUnixMs: 2), undonePromotionID: 3, removed: ["r"])),
             .killed(request: 1, outcome: .done),
             .heartbeat(.init(epoch: 2, knowsMaster: true, electionTimeoutMs: 1000, slot: 1)), .members(cluster: "c", addresses: ["u": address]),
-            .defaults(version: "v", replay: "all", ["a": "b"]), .kill(request: 1, kill: kill), .renewedKey("k"), .revoked,
+            .defaults(version: "v", replay: "all", variables: ["a": "b"]), .kill(request: 1, kill: kill), .renewedKey("k"), .revoked,
         ]
         let nested: [PeerRequest] = elections.map { .election($0) } + monitoring.map { .monitoring($0) } + verifying.map { .verify($0) }
         let groups: [[any Codable]] = [admin, answers, nested, requests, replies, link]

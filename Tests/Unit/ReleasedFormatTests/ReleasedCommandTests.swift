@@ -57,8 +57,9 @@ struct ReleasedCommandTests {
         let report = ImportReport(rows: rows + [["of_a_later_release", "x"]])
         #expect(report.rows == rows)
         let messages: [ImportWorkerMessage] = [
-            .answered(number: 1, .report(report)), .answered(number: 2, .refused("no\n")), .answered(number: 3, .findings([])),
-            .answered(number: 4, .findings([ImportFinding(.obstacle, check: "c", message: "m", fix: "")])),
+            .answered(number: 1, answer: .report(report)), .answered(number: 2, answer: .refused("no\n")),
+            .answered(number: 3, answer: .findings([])),
+            .answered(number: 4, answer: .findings([ImportFinding(.obstacle, check: "c", message: "m", fix: "")])),
             .changed(.copying, problem: nil), .changed(.following, problem: "p"),
         ]
         for message in messages { #expect(JSON.decode(JSON.encode(message)) == message) }

@@ -50,7 +50,7 @@ package enum ImportAnswer: Equatable, Codable, Sendable {
 
 /// A line from the worker.
 package enum ImportWorkerMessage: Equatable, Codable, Sendable {
-    case answered(number: Int, _ answer: ImportAnswer)
+    case answered(number: Int, answer: ImportAnswer)
     /// The phase or the problem has changed.
     case changed(ImportPhase, problem: String?)
 

@@ -203,6 +203,9 @@ package struct ConfigClient {
             }
             lines.append(value.map { "The cluster's \(key) is \($0.isEmpty ? "empty" : $0)." } ?? "The cluster has no value for \(key).")
             let applied: [Int] = found.filter { $0.setting.state == .applied && !$0.setting.isFromSetGlobal }.map(\.node)
+            if isForced, applied.contains(newestNode), let actual = value.flatMap({ adjustedValue(of: key, from: $0) }) {
+                lines.append("The server has adjusted it to \(actual).")
+            }
             if !applied.isEmpty { lines.append("That is in effect on \(nodeList(applied)).") }
             for (node, setting) in found where setting.isFromSetGlobal {
                 lines.append("Node \(node) still has \(setting.value ?? "-") from SET GLOBAL, until the master's commit of this change reaches it.")

@@ -7,7 +7,7 @@ import Telemetry
 
 /// Reads the settings of all nodes that answer, and asks the master for changes.
 struct ConfigSession {
-    private static let settleSeconds: Int = 5
+    private static let settleSeconds: Int = 10
 
     private let client: ClusterClient
     let cluster: ClusterOverview
@@ -46,7 +46,7 @@ struct ConfigSession {
                 revision = try applyToEachNode(change, master: master.id, followsPromotion: followsPromotion)
             }
         } catch {
-            if error.refusal == .noQuorum { throw CommandFailure(error.message, .unavailable) }
+            if error.refusal == .noQuorum || error.refusal == .notMaster { throw CommandFailure(error.message, .unavailable) }
             guard error.refusal == nil || error.refusal == .notReady else { throw error }
             throw CommandFailure(
                 "it is not known whether the change was made: \(error.message)\nRun the command again, or see ddbnode config get.", .unavailable)
@@ -76,12 +76,14 @@ struct ConfigSession {
     private func awaitSettings(revision: Int, keys: [String]) -> [Int: ConfigReport] {
         let deadline: ContinuousClock.Instant = .now + .seconds(Self.settleSeconds)
         var found: [Int: ConfigReport] = [:]
-        for node in reports.keys.sorted() {
+        let master: Int = cluster.master?.id ?? 0
+        for node in reports.keys.sorted(by: { ($0 == master ? 0 : $0) < ($1 == master ? 0 : $1) }) {
             while let report = try? client.settings(.get, of: node) {
                 if report.revision >= revision { found[node] = report }
-                guard found[node] == nil || keys.contains(where: { report[$0]?.isFromSetGlobal == true }), ContinuousClock.now < deadline else {
-                    break
+                let isBehind: Bool = keys.contains { key in
+                    report[key]?.isFromSetGlobal == true || report[key]?.state == .pending && found[master]?[key]?.state == .applied
                 }
+                guard found[node] == nil || isBehind, ContinuousClock.now < deadline else { break }
                 SystemThread.pause(milliseconds: 50)
             }
         }

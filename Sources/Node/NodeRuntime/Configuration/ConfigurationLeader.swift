@@ -164,7 +164,7 @@ import PeerTransport
             fail(.noQuorum, "no majority of the voting nodes answers; see ddbnode status" + reasons.joined())
         case .notStoredLocally: fail(.badRequest, "the master cannot store it: \(request.objections[context.id] ?? "see its log")")
         case .tooLarge: fail(.badRequest, "the cluster's configuration would exceed \(ClusterConfiguration.bytesMax >> 10) KiB")
-        case .deposed: fail(.notMaster, "the master has changed")
+        case .deposed: fail(.notMaster, "node \(context.id) is no longer the master; see ddbnode status")
         case .unknown: request.done(.failure(ReplyError(.notReady, "the master has lost its majority while the nodes stored the change")))
         }
     }

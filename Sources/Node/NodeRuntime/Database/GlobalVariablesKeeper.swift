@@ -45,6 +45,8 @@ import StatementGate
     private var queuedNames: [String] = []
     /// The assignments that could not be stored yet, because a client holds a lock such as FLUSH TABLES WITH READ LOCK.
     private var blockedAssignments: [GlobalAssignment] = []
+    /// The revision of the configuration at the last attempt to store them.
+    private var blockedRevision: Int = 0
 
     init(_ context: NodeContext, delegate: any GlobalVariablesDelegate) {
         self.context = context
@@ -122,7 +124,9 @@ import StatementGate
     private func storeAndCheck(
         _ new: [GlobalAssignment], _ admin: GlobalsAdmin, isForClient: Bool = false, _ done: @escaping @LoopActor (DatabaseError?) -> Void
     ) {
-        let assignments = blockedAssignments.filter { old in !new.contains { $0.name == old.name } } + new
+        blockedAssignments.removeAll { old in !isLatest(old) || new.contains { $0.name == old.name } }
+        let assignments: [GlobalAssignment] = blockedAssignments + new
+        blockedRevision = context.clusterConfiguration.revision
         let finish: LocalDatabase.ResultHandler<Void> = { [self] result in
             let isBlocked = result.failure?.number == Self.lockWaitTimeoutErrorNumber
             blockedAssignments = isBlocked ? assignments : []
@@ -138,6 +142,11 @@ import StatementGate
             recordedConfiguration = wanted
             admin.store(assignments, finish)
         }
+    }
+
+    /// A later change of its option replaces a blocked assignment.
+    private func isLatest(_ blocked: GlobalAssignment) -> Bool {
+        context.clusterConfiguration.entries[ClusterKeys.normalized(ClusterKeys.optionPrefix + blocked.name)]?.revision ?? 0 <= blockedRevision
     }
 
     private static func notStored(_ reason: String) -> ReplyError {
@@ -220,7 +229,9 @@ import StatementGate
                 apply(admin, reset: reset, done)
             }
         }
-        let isPending: @LoopActor (String) -> Bool = { [self] name in queuedNames.contains(name) || blockedAssignments.contains { $0.name == name } }
+        let isPending: @LoopActor (String) -> Bool = { [self] name in
+            queuedNames.contains(name) || blockedAssignments.contains { $0.name == name && isLatest($0) }
+        }
         admin.applyStoredGlobals(reset: reset, isPending: isPending) { [self] result in
             guard case .success(let hasChanged) = result else { return done(result.map { _ in }) }
             let finish: @LoopActor () -> Void = { [self] in

@@ -148,7 +148,7 @@ import Telemetry
     private func describeCluster(isAdmitting: Bool) -> [GatewayMessage] {
         let members: [String: NodeAddress] = Dictionary(context.membership.memberSet.members.map { ($0.uuid, $0.address) }) { $1 }
         let defaults: GatewayMessage = .defaults(
-            version: database.version, replay: context.settings.failover.replay.rawValue, node.clientAccess.defaultVariables)
+            version: database.version, replay: context.settings.failover.replay.rawValue, variables: node.clientAccess.defaultVariables)
         let undone: WriterID? = context.directory.state.undonePromotion
         let split: Split? = context.membership.list.split
         var standing: GatewayMessage.Standing = GatewayMessage.Standing(

@@ -90,7 +90,7 @@ package enum GatewayMessage: Equatable, Codable, Sendable {
     /// The addresses of the members, by the UUIDs of their data directories.
     case members(cluster: String, addresses: [String: NodeAddress])
     /// The master's database version, its `failover.replay`, and the variables with which its sessions begin.
-    case defaults(version: String, replay: String, _ variables: [String: String])
+    case defaults(version: String, replay: String, variables: [String: String])
     case kill(request: Int, kill: SessionKill)
     /// The gateway's key under the cluster's new secret.
     case renewedKey(String)

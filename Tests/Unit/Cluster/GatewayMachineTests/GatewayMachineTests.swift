@@ -125,7 +125,7 @@ import Testing
             .standing(troubled),
             .report(GatewayMessage.Report(instance: "ab", name: "app1", version: "0.3.0", slot: nil, clientCount: 3)),
             .heartbeat(beat(4, isMaster: true)),
-            .members(cluster: "ddb", addresses: ["u": nodes[0]]), .defaults(version: "10.11", replay: "all", ["sql_mode": ""]),
+            .members(cluster: "ddb", addresses: ["u": nodes[0]]), .defaults(version: "10.11", replay: "all", variables: ["sql_mode": ""]),
             .killed(request: 1, outcome: .foreign),
             .kill(request: 1, kill: SessionKill(9, isQuery: true, by: "")), .kill(request: 1, kill: SessionKill(9, isQuery: false, by: nil)),
             .renewedKey("k"),
