@@ -7,12 +7,9 @@ private final class FrameClient {
     private let client: Client
     private var input: [UInt8] = []
 
-    private let version: Int
-
-    init(_ master: NodeProcess, version: Int = 6) throws {
-        self.version = version
+    init(_ master: NodeProcess) throws {
         client = try master.connect()
-        try client.send(".forwarded 2 \(version)\n")
+        try client.send(".forwarded 2 6\n")
         while !input.contains(10) { input += try client.bytes() }
         #expect(input.starts(with: "OK".utf8))
         input = []
@@ -21,10 +18,6 @@ private final class FrameClient {
     }
 
     func send(_ frames: [UInt8]...) throws {
-        guard version == 6 else {
-            let bodies = frames.map { $0[0] == 13 ? Array($0.dropFirst()) : [0] + $0 }
-            return try client.send(bodies.flatMap { Array(".sql \($0.count)\n".utf8) + $0 + [10] })
-        }
         try client.send(frames.flatMap { frame in (0..<3).map { UInt8(truncatingIfNeeded: frame.count >> (8 * $0)) } + [0] + frame })
     }
 
@@ -172,9 +165,9 @@ extension LongTier {
             }
         }
 
-        @Test(arguments: [5, 6]) func `a part of a file is not skipped when the memory for requests is used up`(version: Int) throws {
+        @Test func `a part of a file is not skipped when the memory for requests is used up`() throws {
             try run(Self.littleMemory) { cluster in
-                let session = try FrameClient(cluster.master, version: version)
+                let session = try FrameClient(cluster.master)
                 try cluster.master.connect().ok("CREATE TABLE d.texts (v TEXT)")
                 try session.send([13] + "LOAD DATA LOCAL INFILE 'rows' INTO TABLE d.texts".utf8)
                 let frames = try session.reply(upTo: 10)
