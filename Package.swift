@@ -104,8 +104,8 @@ let product: [Target] = [
     module(
         "Sources/Node/NodeCore",
         [
-            "AdminAPI", "ClusterModel", "Consensus", "DataDirectory", "Digests", "EventLoop", "LocalDatabase", "MariaDBConnector", "NodeConfig",
-            "NodeLogging", "Release030Commands", "Replication", "ReplicationLog", "StatementGate", "SystemIO", "TLS", "Telemetry",
+            "AdminAPI", "ClusterModel", "Consensus", "DataDirectory", "Digests", "EventLoop", "JSONCoding", "LocalDatabase", "MariaDBConnector",
+            "NodeConfig", "NodeLogging", "Release030Commands", "Replication", "ReplicationLog", "StatementGate", "SystemIO", "TLS", "Telemetry",
         ]),
     .plugin(name: "BuildCommit", capability: .buildTool(), path: "Sources/Node/BuildCommit"),
 
@@ -142,8 +142,9 @@ let product: [Target] = [
     module(
         "Sources/Control/ConsistencyCheck",
         [
-            "AdminAPI", "ClusterModel", "Consensus", "DataDirectory", "Digests", "EventLoop", "LocalDatabase", "MariaDBConnector", "NodeConfig",
-            "NodeCore", "NodeLogging", "PeerProtocol", "PeerTransport", "Replication", "SchemaCatalog", "SystemIO", "TableChecksums", "Telemetry",
+            "AdminAPI", "BlockingClient", "ClusterModel", "Consensus", "DataDirectory", "Digests", "EventLoop", "LocalDatabase", "MariaDBConnector",
+            "MariaDBServer", "NodeConfig", "NodeCore", "NodeLogging", "PeerProtocol", "PeerTransport", "Replication", "SchemaCatalog", "SystemIO",
+            "TableChecksums", "Telemetry",
         ]),
     pure("Sources/Control/TableChecksums", ["ClusterModel", "SchemaCatalog"]),
     pure("Sources/Control/Telemetry", ["ClusterModel", "Consensus", "JSONCoding"]),
@@ -177,9 +178,8 @@ let product: [Target] = [
         "Sources/Cluster/Master",
         [
             "AdminAPI", "BinlogFormat", "ClusterModel", "Consensus", "DataDirectory", "DequeModule", "Digests", "EventLoop", "LocalDatabase",
-            "MariaDBConnector", "NodeConfig", "NodeCore", "NodeLogging", "PeerProtocol", "PeerTransport", "Replication", "ReplicationLog",
-            "SchemaCatalog", "Slave",
-            "Snapshots", "SystemIO", "Telemetry",
+            "MariaDBConnector", "MariaDBServer", "NodeConfig", "NodeCore", "NodeLogging", "PeerProtocol", "PeerTransport", "Replication",
+            "ReplicationLog", "SchemaCatalog", "Slave", "Snapshots", "SystemIO", "Telemetry",
         ]),
     module(
         "Sources/Cluster/Slave",
@@ -231,12 +231,14 @@ let product: [Target] = [
     pure("Sources/MariaDB/ImportMachine", ["AdminAPI", "ClusterModel"]),
     module(
         "Sources/MariaDB/BlockingClient",
-        ["BinlogFormat", "CMariaDB", "ClusterModel", "Digests", "LocalDatabase", "SchemaCatalog", "StatementGate", "TableChecksums"]),
+        [
+            "AdminAPI", "BinlogFormat", "CMariaDB", "ClusterModel", "Digests", "LocalDatabase", "SchemaCatalog", "StatementGate", "TableChecksums",
+        ]),
     module(
         "Sources/MariaDB/Restore",
         [
             "AdminAPI", "BackupRepository", "BinlogFormat", "BlockingClient", "CSystem", "ClusterModel", "Digests", "JSONCoding", "LocalDatabase",
-            "MariaDBServer", "NodeConfig", "Release030Commands", "StatementGate", "SystemIO",
+            "MariaDBServer", "NodeConfig", "Release030Commands", "SchemaCatalog", "StatementGate", "SystemIO",
         ]),
     module(
         "Sources/Storage/BackupRepository",
@@ -253,7 +255,7 @@ let product: [Target] = [
             "SystemIO", "Telemetry",
         ]),
     module("Sources/MariaDB/MariaDBConnector", ["CMariaDB", "ClusterModel", "DequeModule", "Digests", "EventLoop", "MySQLProtocol", "SystemIO"]),
-    module("Sources/MariaDB/MariaDBServer", ["CSystem", "ClusterModel", "SystemIO"]),
+    module("Sources/MariaDB/MariaDBServer", ["CSystem", "ClusterModel", "EventLoop", "JSONCoding", "SystemIO"]),
 
     pure("Sources/Protocols/BinlogFormat", ["ClusterModel"]),
     pure("Sources/Protocols/HTTPProtocol", []),

@@ -305,27 +305,48 @@ struct RestoreCommand: ParsableCommand {
 
 struct RestoreTableCommand: ParsableCommand {
     static let configuration: CommandConfiguration = CommandConfiguration(
-        commandName: "restore-table", abstract: "Bring back a table's earlier rows under a new name, while the cluster serves.",
-        usage: "ddbnode restore-table [<node>] <database>.<table> --to <time> | --to-gtid <gtid> | --before-gtid <gtid> [<options>]",
-        discussion: "The master restores the backup into a scratch server in its data directory, and needs room for it. Nothing is overwritten.")
+        commandName: "restore-table", abstract: "Bring back an earlier table or database under a new name, while the cluster serves.",
+        usage: "ddbnode restore-table [<node>] <database>[.<table>] --to <time> | --to-gtid <gtid> | --before-gtid <gtid> [<options>]",
+        discussion: """
+            The master restores the backup into a scratch server in its data directory, and needs room for it. Nothing is overwritten. A database comes \
+            back with its keys, triggers, views, routines, sequences and disabled events. The command prints what it leaves out.
+            """)
 
-    @Argument(help: ArgumentHelp("The node to connect to (default: this machine's), then the table.", valueName: "node")) var words: [String]
-    @Option(name: .customLong("as"), help: ArgumentHelp("The new table (default: the name with _restored).", valueName: "database.table"))
+    @Argument(help: ArgumentHelp("The node to connect to (default: this machine's), then the table or the database.", valueName: "node")) var words:
+        [String]
+    @Option(name: .customLong("as"), help: ArgumentHelp("The new table or database (default: the name with _restored).", valueName: "name"))
     var newName: String?
+    @Flag(help: "Give the table its foreign keys, if their parents still have the rows.") var foreignKeys: Bool = false
+    @Flag(help: "Give the table its triggers.") var triggers: Bool = false
     @OptionGroup var moment: TargetOptions
     @OptionGroup var cluster: ClusterOptions
 
+    /// A database has an empty name of a table.
+    private static func parse(_ text: String) throws -> QualifiedName {
+        guard let database = text.wholeMatch(of: /(`(?:[^`]|``)+`|[^.`]+)(?:\.\*)?/)?.1 else { return try parseTableName(text) }
+        return QualifiedName(database: try parseTableName(database + ".t").database, table: "")
+    }
+
     func validate() throws {
-        guard (1...2).contains(words.count) else { throw ValidationError("Give one table.") }
+        guard (1...2).contains(words.count) else { throw ValidationError("Give one table or database.") }
         guard moment.to ?? moment.toGtid ?? moment.beforeGtid != nil else { throw ValidationError("Give --to, --to-gtid or --before-gtid.") }
     }
 
     func run() throws {
-        let table = try parseTableName(words.last ?? "")
-        let name = try newName.map(parseTableName) ?? QualifiedName(database: table.database, table: table.table + "_restored")
+        let table: QualifiedName = try Self.parse(words.last ?? "")
+        let renamed: QualifiedName =
+            table.table.isEmpty
+            ? QualifiedName(database: table.database + "_restored", table: "")
+            : QualifiedName(database: table.database, table: table.table + "_restored")
+        let name: QualifiedName = try newName.map(Self.parse) ?? renamed
+        guard name.table.isEmpty == table.table.isEmpty else {
+            throw ValidationError("--as must name \(table.table.isEmpty ? "a database" : "a table as database.table").")
+        }
         try cluster.run(at: try words.dropLast().first.map(parseEndpoint)) { client, terminal in
-            try BackupClient(client, terminal).restore(
-                TableRestoreRequest(table: table, copy: name, target: moment.target(terminal), history: moment.history, skipped: moment.skipped))
+            var request: TableRestoreRequest = TableRestoreRequest(
+                table: table, copy: name, target: moment.target(terminal), history: moment.history, skipped: moment.skipped)
+            (request.keepsForeignKeys, request.keepsTriggers) = (foreignKeys, triggers)
+            try BackupClient(client, terminal).restore(request)
             return 0
         }
     }

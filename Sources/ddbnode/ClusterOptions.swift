@@ -70,6 +70,8 @@ struct ClusterOptions: ParsableArguments {
         return .dataDirectory(path)
     }
 
+    static var localDataPath: String? { if case .dataDirectory(let path) = localNode { path } else { nil } }
+
     /// The node that the environment or the installed configuration describes.
     private static var localNode: NodeEndpoint {
         let environment = EnvironmentVariables.current

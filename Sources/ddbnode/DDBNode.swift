@@ -65,7 +65,7 @@ struct DDBNode: ParsableCommand {
                 name: "Setup",
                 subcommands: [DemoCommand.self, InitCommand.self, JoinCommand.self, TokenCommand.self, GatewayCommand.self, CheckConfig.self]),
             CommandGroup(name: "Backup", subcommands: [BackupCommand.self, RestoreCommand.self, RestoreTableCommand.self, LogCommand.self]),
-            CommandGroup(name: "Migration", subcommands: [ImportCommand.self, AdoptCommand.self]),
+            CommandGroup(name: "Migration", subcommands: [ImportCommand.self, AdoptCommand.self, ExportCommand.self]),
             CommandGroup(
                 name: "Inspection",
                 subcommands: [
@@ -74,7 +74,8 @@ struct DDBNode: ParsableCommand {
             CommandGroup(
                 name: "Maintenance",
                 subcommands: [
-                    ConfigCommand.self, RotateCommand.self, SwitchoverCommand.self, VoteCommand.self, RestartCommand.self, RebuildCommand.self,
+                    ConfigCommand.self, RotateCommand.self, SwitchoverCommand.self, VoteCommand.self, RestartCommand.self, UpgradeCommand.self,
+                    RebuildCommand.self,
                     RemoveCommand.self, PauseCommand.self, ResumeCommand.self,
                     AcknowledgeCommand.self,
                     PromoteCommand.self,

@@ -8,8 +8,62 @@ import Telemetry
 
 struct GatewayCommand: ParsableCommand {
     static let configuration: CommandConfiguration = CommandConfiguration(
-        commandName: "gateway", abstract: "Fetch and revoke the keys of gateways.",
-        discussion: "ddbnode join --gateway sets up a gateway, and ddbnode status lists those that run.", subcommands: [Key.self, Revoke.self])
+        commandName: "gateway", abstract: "Manage the keys and the accounts of gateways, and let one replace a server.",
+        discussion: "ddbnode join --gateway sets up a gateway, and ddbnode status lists those that run.",
+        subcommands: [Key.self, Revoke.self, Allow.self, TakeOver.self])
+
+    struct Allow: ParsableCommand {
+        static let configuration: CommandConfiguration = CommandConfiguration(
+            abstract: "Let local accounts, such as app@localhost, log in through the gateways.",
+            usage: "ddbnode gateway allow [<node>] <account> ... [<options>]",
+            discussion: """
+                The master takes a gateway's address for that of its client. The command copies each account to those addresses, with its password \
+                and its privileges. It also works during an import. The exit code is 1 if a copy lacks a privilege.
+                """)
+
+        @Argument(help: ArgumentHelp("The node to connect to (default: this machine's), then the accounts.", valueName: "node")) var words: [String]
+        @Option(
+            help: ArgumentHelp(
+                "A gateway's address as the master sees it. It can be repeated (default: those of the running gateways).", valueName: "ip"))
+        var address: [String] = []
+        @OptionGroup var cluster: ClusterOptions
+
+        func run() throws {
+            let node: String? = words.first.flatMap { !$0.contains("@") && ($0.contains(":") || $0.contains("/")) ? $0 : nil }
+            let accounts: [String] = words.dropFirst(node == nil ? 0 : 1).map { word in
+                word.wholeMatch(of: /(['`])(.*)\1@(['`]?)([^@'`]*)\3/).map { "\($0.2)@\($0.4)" } ?? word
+            }
+            guard !accounts.isEmpty else { throw ValidationError("Give at least one account.") }
+            try cluster.run(at: try node.map(parseEndpoint)) { try ImportClient($0, $1).allow(accounts, addresses: address) }
+        }
+    }
+
+    struct TakeOver: ParsableCommand {
+        static let configuration: CommandConfiguration = CommandConfiguration(
+            commandName: "take-over", abstract: "At an import's cutover, take the port and the socket of this machine's MariaDB server.",
+            discussion: """
+                Run the command as root on the old server's machine, where a gateway runs on another port. It waits for ddbnode import cutover. It then \
+                restarts the server on its network address, where that goes on following the cluster, and moves the gateway to 127.0.0.1 and the socket.
+                """)
+
+        @Option(help: ArgumentHelp("The server's socket.", valueName: "path")) var socket: String = GatewayJoiner.defaultSocketPath
+        @Option(
+            help: ArgumentHelp(
+                "The address at which the nodes reach the server (default: the one from which this machine reaches the master).", valueName: "ip"))
+        var serverAddress: String?
+        @Flag(help: "After ddbnode import revert: give the port and the socket back to the server.") var undo: Bool = false
+        @OptionGroup var output: OutputOptions
+
+        func run() throws {
+            try output.run { terminal in
+                var takeover: ServerTakeover = ServerTakeover(
+                    data: ClusterOptions.localDataPath ?? Installation.defaultDataPath, socket: socket, terminal)
+                takeover.serverAddress = serverAddress
+                if undo { try takeover.undo() } else { try takeover.run() }
+                return 0
+            }
+        }
+    }
 
     struct Key: ParsableCommand {
         static let configuration: CommandConfiguration = CommandConfiguration(

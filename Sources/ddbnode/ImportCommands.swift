@@ -1,6 +1,7 @@
 import AdminAPI
 import AdminClient
 import ArgumentParser
+import ClusterConfig
 import ClusterModel
 import Import
 import NodeConfig
@@ -175,6 +176,53 @@ struct AdoptCommand: ParsableCommand {
             }
             try adoption.adopt(datadir, defaultsFile: defaultsFile, config: config, listen: listen.flatMap { NodeAddress($0) })
             return 0
+        }
+    }
+}
+
+struct ExportCommand: ParsableCommand {
+    static let configuration: CommandConfiguration = CommandConfiguration(
+        commandName: "export", abstract: "Leave ddbnode: turn a stopped node's database into that of a stock server.",
+        discussion: """
+            Stop the applications, then the slaves, and then the master, and run the command on the master's machine. It writes an option file with the \
+            cluster's options and global variables, and removes the node's own accounts and tables. The node can never start again.
+            """)
+
+    @Option(help: ArgumentHelp("The node's configuration file (default: \(Installation.defaultConfigPath), if it exists).", valueName: "file"))
+    var config: String?
+    @Option(help: ArgumentHelp("The node's data directory (default: that of its configuration).", valueName: "dir")) var data: String?
+    @Option(help: ArgumentHelp("Move the database to this empty directory on the same file system, such as /var/lib/mysql.", valueName: "dir"))
+    var datadir: String?
+    @Option(help: ArgumentHelp("The option file to write (default: my.cnf in the node's data directory).", valueName: "file")) var defaultsFile:
+        String?
+    @Flag(help: "Export a node that may lack the cluster's last writes.") var force: Bool = false
+    @Flag(name: [.short, .long], help: "Don't ask for confirmation.") var yes: Bool = false
+    @OptionGroup var output: OutputOptions
+
+    func run() throws {
+        try output.run { terminal in
+            let candidates: [String] = [data.map { $0 + "/node.json" }, Installation.defaultConfigPath].compactMap(\.self)
+            let file: String? = configPath(config) ?? candidates.first(where: FileIO.exists)
+            let source: SettingsSource = SettingsSource(file: file)
+            guard let directory = data ?? source.loadValidParts().dataDirectory else {
+                throw CommandFailure("name the node with --config or --data", .usage)
+            }
+            if file == nil { terminal.warn("without --config, the options in the node's own file are left out") }
+            var export: Export = Export(try source.loadForExport(directory: directory, hasFile: file != nil), data: directory, terminal)
+            (export.isForced, export.isConfirmed) = (force, yes)
+            try export.run(datadir: datadir, optionFile: defaultsFile)
+            return 0
+        }
+    }
+}
+
+extension SettingsSource {
+    /// A value that cannot be read must not be left out silently.
+    fileprivate func loadForExport(directory: String, hasFile: Bool) throws(CommandFailure) -> NodeSettings {
+        if hasFile, case .failure(let problems) = load() { throw CommandFailure("the node's configuration has an error:\n\(problems)", .usage) }
+        let stored: ConfigurationFile = ConfigurationFile(in: directory)
+        do throws(ConfigurationFailure) { return loadValidParts(cluster: stored.values(of: try stored.read(), node: nil)) } catch {
+            throw CommandFailure(error.description)
         }
     }
 }

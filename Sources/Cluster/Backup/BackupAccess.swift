@@ -22,7 +22,7 @@ struct Review: Sendable {
     let contents: HistoryContents
 
     /// The newest base backup's series, if it is not the server's.
-    let formerSeries: String?
+    let formerSeries: ServerSeries?
     /// The position up to which the log is whole. It is nil if the log has a gap.
     let checkedEnd: Position?
 

@@ -83,11 +83,10 @@ import SystemIO
         _ request: TableRestoreRequest, _ history: History, _ access: BackupAccess, _ gate: WriteGate, job: Job,
         done: @escaping @LoopActor @Sendable (OperationFailure?) -> Void
     ) {
-        let restore: TableRestore = TableRestore(table: request.table, as: request.copy)
+        let restore: TableRestore = TableRestore(request)
         run(job, on: restores, done: done) { () throws(OperationFailure) in
             guard let target = request.target else { throw OperationFailure("the request names no moment") }
-            let live = try access.connect()
-            try restore.check(on: live)
+            try restore.check(on: access.connect())
             let plan: RestorePlan = try RestorePlan(current: history, RestorePlan.Request(target, history: request.history, skipped: request.skipped))
             let restored: RestoredDatabase
             do throws(OperationFailure) { restored = try Self.restore(plan, access, job: job) } catch {
@@ -95,12 +94,12 @@ import SystemIO
                 let fallback: RestorePlan.Request = RestorePlan.Request(target, history: plan.history.id, base: base.name, skipped: request.skipped)
                 restored = try Self.restore(try RestorePlan(current: history, fallback), access, job: job)
             }
-            let count = try restore.run(from: restored, to: live) { text in
+            let result: RestoredTable = try restore.run(from: restored, connect: access.connect) { text in
                 job.report(text)
                 // These batches bypass flow control, so they make way while applications are throttled.
                 if gate.isThrottling { SystemThread.pause(milliseconds: Self.throttledPauseMs) }
             }
-            return .done(tables: [RestoredTable(rowCount: count, position: "\(restored.position)", time: restored.time.text)])
+            return .done(tables: [result])
         }
     }
 

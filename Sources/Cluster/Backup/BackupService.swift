@@ -21,6 +21,7 @@ package import Telemetry
     var logHistory: LogHistory? { get }
     /// The end of the master's log when it began to lead.
     var inheritedLogEnd: Position? { get }
+    /// On a master: this node, and the slaves with its series of MariaDB. It could not restore a newer slave's files, nor an older slave its own.
     var nodeStatuses: [NodeStatus] { get }
     /// The master that this slave follows.
     var liveMaster: NodeID? { get }
@@ -205,8 +206,10 @@ package import Telemetry
             // A master whose machine was reverted to a snapshot may have passed the archive's end with other transactions.
             let isInherited: Bool = hasArchived || history.end == history.start || history.end <= delegate.inheritedLogEnd ?? history.end
             let isInLog: Bool = isInherited && history.end <= context.appliedPosition.value && delegate.logHistory?.contradicts(history.end) != true
-            // No server replays both series as their masters ran them.
-            let upgrade: String? = review.formerSeries.map { "the master's MariaDB has changed from \($0) to \(review.environment.series ?? "-")" }
+            // The archive would give the former master's last transactions the new master's format, which decides how rows are read.
+            let upgrade: String? = review.formerSeries.map {
+                "the master's MariaDB has changed from \($0) to \(review.environment.series?.description ?? "-")"
+            }
             let gap: String? = review.checkedEnd == nil ? BackupMachine.lostHistoryReason : nil
             let answer: BackupMachine.Answer = .opened(
                 history: history.id, history.archiveEnd, review.contents,

@@ -8,6 +8,8 @@ package struct FailoverCandidates {
     let slaves: [SlaveSummary]
     /// The position of the epoch's marker while the master is taking over, and nil afterwards.
     var takeoverEnd: Position?
+    /// The series of MariaDB that the next master should have.
+    var series: ServerSeries?
 
     /// The most up-to-date voter among the slaves that report a healthy state, and may take over without an operator.
     package var best: Member? {
@@ -18,15 +20,18 @@ package struct FailoverCandidates {
         return mostUpToDate(of: able)
     }
 
+    /// The best candidate, if it has the wanted series.
+    var bestOfSeries: Member? { best.flatMap { best in slaves.contains { $0.member.id == best.id && hasWantedSeries($0) } ? best : nil } }
+
     /// The voters that report no problem and may take over without an operator, the most up-to-date one first.
-    package var healthy: [(id: NodeID, isInPreferredSite: Bool)] {
+    package var healthy: [(id: NodeID, isInPreferredSite: Bool, series: ServerSeries?)] {
         voters.filter { $0.state.isReplicating && $0.reportedProblem == nil && !$0.hasManualFailover }
-            .sorted { $1.isBehind($0) }.map { ($0.member.id, $0.isInPreferredSite) }
+            .sorted { $1.isBehind($0) }.map { ($0.member.id, $0.isInPreferredSite, $0.series ?? series) }
     }
 
     /// During a takeover: the best candidate, if it has applied the whole log.
     var bestIfCaughtUp: Member? {
-        guard let takeoverEnd, let best else { return nil }
+        guard let takeoverEnd, let best = bestOfSeries else { return nil }
         return slaves.contains { $0.member.id == best.id && $0.applied >= takeoverEnd } ? best : nil
     }
 
@@ -59,6 +64,12 @@ package struct FailoverCandidates {
                 .notReady, "node \(id) can't be master now: it must vote and be streaming; .nodes shows its state")
         }
         if let error = applyFailure(of: id) { throw error }
+        if let series, let new = voters.first(where: { $0.member.id == id })?.series, new > series, let older = bestOfSeries {
+            throw ReplyError(
+                .badRequest,
+                "node \(id) has MariaDB \(new), which node \(older.id) with \(series) may be unable to follow; switch over to node \(older.id), or run ddbnode upgrade"
+            )
+        }
         return found
     }
 
@@ -75,7 +86,12 @@ package struct FailoverCandidates {
         slaves.filter { $0.hasMatchingLog && memberSet.member($0.member.id)?.kind == .voter }
     }
 
+    private func hasWantedSeries(_ slave: SlaveSummary) -> Bool { slave.series ?? series == series ?? slave.series }
+
+    /// A slave of another series is the last resort.
     private func mostUpToDate(of slaves: [SlaveSummary]) -> Member? {
-        slaves.max { $0.isBehind($1) }.flatMap { memberSet.member($0.member.id) }
+        (slaves.contains(where: hasWantedSeries) ? slaves.filter(hasWantedSeries) : slaves).max { $0.isBehind($1) }.flatMap {
+            memberSet.member($0.member.id)
+        }
     }
 }

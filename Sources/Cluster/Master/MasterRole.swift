@@ -338,6 +338,7 @@ import SystemIO
         var profile = NodeProfile(layout: context.clusterWideServerSettings, problem: delegate.clusterProblem, clusterVersion: clusterVersion)
         profile.rebuildTurn = rebuildTurns.assign(slaves.rebuildRequests, nowMs: EventLoop.nowMs())
         profile.verification = delegate.verificationText
+        (profile.series, profile.slaveSeries) = (context.database.series, slaves.profiles.compactMapValues(\.series))
         profile.configurationFingerprint = context.configurationFingerprint
         for slave in slaves { slave.sendUpdate(profile) }
         membershipDriver.reviewAcks()
@@ -459,7 +460,7 @@ import SystemIO
     package var candidates: FailoverCandidates {
         FailoverCandidates(
             master: context.id, memberSet: membershipDriver.memberSet, slaves: summaries,
-            takeoverEnd: takeover.map { Position($0.epochMarker) })
+            takeoverEnd: takeover.map { Position($0.epochMarker) }, series: takeover?.wantedSeries ?? context.database.series)
     }
 
     /// A slave that has applied the whole log, while this node's own database is still applying it.

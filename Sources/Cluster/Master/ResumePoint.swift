@@ -3,6 +3,7 @@ import Consensus
 import EventLoop
 import LocalDatabase
 import MariaDBConnector
+import MariaDBServer
 import NodeConfig
 import NodeCore
 
@@ -18,6 +19,7 @@ import NodeCore
     let history: LogHistory?
     /// Whether the master is still taking over, so that its database does not have the whole log yet.
     let isTakingOver: Bool
+    let slaveSeries: ServerSeries?
 
     /// - Parameter ends: the last transaction of each writer in the slave's log, oldest first.
     func find(for ends: [GTID], of member: Member, _ done: @escaping @LoopActor (Verdict) -> Void) {
@@ -39,7 +41,12 @@ import NodeCore
                 "the slave's log, which ends at \(Position(ends.last)), has nothing in common with this master's as far as that is known")
         }
         // During a takeover, stream to an empty voter anyway: the takeover may need its acknowledgement, and snapshots are unavailable.
-        guard common == .start, !context.database.logOrigin.logCoversAllData, !isTakingOver || member.kind == .learner else { return .after(common) }
+        guard common == .start, !isTakingOver || member.kind == .learner else { return .after(common) }
+        // Only the files tell a node in which series the data began.
+        if let slaveSeries, let origin = context.database.server?.files?.origin, slaveSeries != origin {
+            return .needsSnapshot("the slave has MariaDB \(slaveSeries), and the cluster's data began in \(origin)")
+        }
+        guard !context.database.logOrigin.logCoversAllData else { return .after(common) }
         return .needsSnapshot("the master's database may hold data that predates its log")
     }
 }

@@ -3,6 +3,7 @@ package import Consensus
 import DataDirectory
 package import Digests
 package import EventLoop
+import LocalDatabase
 import NodeConfig
 import NodeCore
 import NodeLogging
@@ -48,6 +49,7 @@ import SystemIO
         let context = master.context
         var profile = NodeProfile(layout: context.clusterWideServerSettings)
         profile.rebuildTurn = .nobody
+        profile.series = context.database.series
         profile.configurationFingerprint = context.configurationFingerprint
         machine = SenderMachine(
             context.linkIdentity(over: channel), master: context.id, epoch: master.delegate.elections.epoch, nonce: try Digests.randomBytes(32),
@@ -148,7 +150,8 @@ import SystemIO
         } catch {
             return close("the master can't write to its data directory: \(error)")
         }
-        let point = ResumePoint(context: master.context, history: master.logHistory, isTakingOver: master.takeover != nil)
+        let point = ResumePoint(
+            context: master.context, history: master.logHistory, isTakingOver: master.takeover != nil, slaveSeries: profile?.series)
         point.find(for: ends, of: member) { [self] verdict in
             guard channel.isOpen else { return }
             switch verdict {
@@ -297,7 +300,7 @@ import SystemIO
         return SlaveSummary(
             member: member, isWitness: isWitness, hasMatchingLog: hasMatchingLog, state: lastAck.state, received: lastAck.received,
             applied: lastAck.applied, hasManualFailover: profile?.hasManualFailover == true, applyFailureReason: applyFailureReason,
-            reportedProblem: reportedProblem, isInPreferredSite: profile?.isInPreferredSite == true)
+            reportedProblem: reportedProblem, isInPreferredSite: profile?.isInPreferredSite == true, series: profile?.series)
     }
 
     package func lastSeenMs(nowMs: Int) -> Int { machine.msSinceLastFrame(nowMs: nowMs) }

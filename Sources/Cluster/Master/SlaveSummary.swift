@@ -15,6 +15,7 @@ struct SlaveSummary {
     var applyFailureReason: String?
     var reportedProblem: String?
     var isInPreferredSite: Bool = false
+    var series: ServerSeries?
 
     /// The longer log counts first, and then the part of it that is applied.
     func isBehind(_ other: SlaveSummary) -> Bool { (received, applied) < (other.received, other.applied) }

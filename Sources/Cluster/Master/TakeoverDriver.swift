@@ -27,6 +27,9 @@ import SystemIO
     private var hasEnded: Bool { isComplete || scope.hasEnded }
     /// Set if this node was elected only to hand its log over. The takeover then never gets past shipping.
     private var relay: LogRelay?
+    /// Set while this node waits for a successor with the former master's series of MariaDB. Only a switchover should change that series.
+    private(set) var wantedSeries: ServerSeries?
+    private var lastOfferMs: Int?
     /// The number of consecutive fitness checks at which the database was running and had more to apply than the epoch marker.
     private var checksWithBacklog = 0
     private static let fitnessCheckIntervalMs = 100
@@ -73,6 +76,11 @@ import SystemIO
             relay = LogRelay(
                 to: elections.logRecipients, marker: Position(epochMarker), electionTimeoutMs: elections.electionTimeoutMs, nowMs: beganMs)
         }
+        if let former = journal.state.writerSeries, former != context.database.series ?? former, context.hasAutomaticFailover,
+            !delegate.elections.wasChosen
+        {
+            wantedSeries = former
+        }
         perform(initialActions)
         master.commitGate.recordLocallyDurable(journal.durablePosition)
         watermarkMoved()
@@ -100,8 +108,24 @@ import SystemIO
             checksWithBacklog = isBehind ? checksWithBacklog + 1 : 0
             if cannotServeReason != nil || hasBacklog { delegate.checkMasterFitness() }
             continueRelay()
+            offerToFormerSeries()
             scheduleFitnessCheck()
         }
+    }
+
+    private func offerToFormerSeries() {
+        guard let wantedSeries, relay == nil, !hasEnded else { return }
+        let (nowMs, timeoutMs): (Int, Int) = (EventLoop.nowMs(), delegate.elections.electionTimeoutMs)
+        guard nowMs - beganMs < (lastOfferMs == nil ? 1 : 4) * timeoutMs else {
+            self.wantedSeries = nil
+            return watermarkMoved()
+        }
+        guard let successor = master.candidates.bestOfSeries, lastOfferMs.map({ nowMs - $0 >= timeoutMs }) ?? true else { return }
+        lastOfferMs = nowMs
+        context.log.logAndAudit(
+            "handing over to a node with the former master's series of MariaDB", ["to": "\(successor.id)", "series": "\(wantedSeries)"])
+        let heardMs: Int = delegate.elections.formerLeaderHeardMs
+        delegate.elections.handOver(to: successor.id, waitedMs: heardMs == 0 ? 0 : nowMs - heardMs, trouble: "it has another series of MariaDB")
     }
 
     private func continueRelay() {
@@ -138,7 +162,7 @@ import SystemIO
             + "and nothing that was acknowledged is lost."
     }
 
-    package func watermarkMoved() { if relay == nil { perform(machine.watermarkMoved(to: master.commitGate.quorumWatermark)) } }
+    package func watermarkMoved() { if relay == nil, wantedSeries == nil { perform(machine.watermarkMoved(to: master.commitGate.quorumWatermark)) } }
 
     private func appliedPositionMoved() { perform(machine.databaseApplied(to: context.appliedPosition.value)) }
 

@@ -47,6 +47,8 @@ package import Telemetry
     package private(set) var failoverTimer: FailoverTimer
     private let startedAtMs: Int = EventLoop.nowMs()
     private var isStopped = false
+    /// The epoch of the last leader that has asked this node to succeed it.
+    private var offeredInEpoch: Epoch?
     /// Whether the epoch and vote are on disk. Until they are, this node neither votes nor campaigns.
     private var isHardStateStored: Bool { context.directory.state.hardState == election.hardState }
 
@@ -62,6 +64,8 @@ package import Telemetry
     package var epoch: Epoch { election.epoch }
     package var leader: NodeID? { election.leader }
     package var isLeader: Bool { election.isLeader }
+    /// Whether this node leads because the former leader or an operator has chosen it.
+    package var wasChosen: Bool { offeredInEpoch.map { $0.rawValue + 1 == epoch.rawValue } ?? false }
     package var votes: Set<NodeID> { election.grantedVotes }
     package var electionTimeoutMs: Int { election.electionTimeoutMs }
     /// The last time that this node heard from a leader other than the current one, or 0.
@@ -141,11 +145,15 @@ package import Telemetry
     /// Starts a campaign at an operator's request. Returns false if this node cannot campaign.
     package func startCampaign() -> Bool {
         guard let standing = delegate.voterState else { return false }
+        offeredInEpoch = epoch
         perform(election.campaignNow(nowMs: EventLoop.nowMs(), standing: standing))
         return true
     }
 
-    package func leadByForce() { perform(election.leadByForce(nowMs: EventLoop.nowMs())) }
+    package func leadByForce() {
+        offeredInEpoch = epoch
+        perform(election.leadByForce(nowMs: EventLoop.nowMs()))
+    }
 
     private func tick() {
         guard !isStopped else { return }
@@ -327,6 +335,7 @@ package import Telemetry
             return perform(election.received(request, from: id, nowMs: now, standing: standing), answering: id)
         case .timeoutNow(let epoch):
             guard let standing = delegate.voterState(isAsked: true) else { return [] }
+            offeredInEpoch = epoch
             return perform(election.receiveTimeoutNow(epoch, from: id, nowMs: now, standing: standing), answering: id)
         case .announceHandover(let waitedMs, let trouble):
             failoverTimer.recordHandover(waitedMs: Int(waitedMs), trouble: trouble, nowMs: now)

@@ -1,4 +1,4 @@
-import ClusterModel
+package import ClusterModel
 
 /// The version of the protocol between nodes.
 ///
@@ -35,6 +35,7 @@ extension Frame.Hello {
 /// The wire format is rows of name and value. A reader ignores names that it does not know, so a later release can add some.
 package struct NodeProfile: Equatable, Sendable {
     private static let sharedSettingPrefix = "layout."
+    private static let slaveSeriesPrefix: String = "series."
     private static let problemCharactersMax = 4000
 
     /// The newest version that the sender speaks.
@@ -64,6 +65,11 @@ package struct NodeProfile: Equatable, Sendable {
     /// Whether a slave's own settings say that the master should be in its site.
     package var isInPreferredSite: Bool = false
 
+    /// The series of the sender's MariaDB. Release 0.3.0 does not send it.
+    package var series: ServerSeries?
+    /// From a master, the series of its slaves.
+    package var slaveSeries: [NodeID: ServerSeries] = [:]
+
     package init(layout: [String: String] = [:], problem: String? = nil, clusterVersion: ProtocolVersion? = nil) {
         self.sharedSettings = layout
         self.clusterVersion = clusterVersion
@@ -87,6 +93,9 @@ package struct NodeProfile: Equatable, Sendable {
             case "journal": hasJournalFiles = value == "yes"
             case "votes": wantsVote = value != "no"
             case "site": isInPreferredSite = value == "preferred"
+            case "series": series = ServerSeries(version: value)
+            case _ where name.hasPrefix(Self.slaveSeriesPrefix):
+                if let id = NodeID(String(name.dropFirst(Self.slaveSeriesPrefix.count))) { slaveSeries[id] = ServerSeries(version: value) }
             default: if name.hasPrefix(Self.sharedSettingPrefix) { sharedSettings[String(name.dropFirst(Self.sharedSettingPrefix.count))] = value }
             }
         }
@@ -99,9 +108,10 @@ package struct NodeProfile: Equatable, Sendable {
             ["readers", hasNoReaders ? "none" : nil], ["rebuild", rebuildRequest?.rawValue], ["rebuild.turn", turn], ["verification", verification],
             ["snapshots", snapshotCount.map { "\($0)" }], ["failover", hasManualFailover ? "manual" : nil],
             ["configuration", configurationFingerprint], ["votes", wantsVote ? nil : "no"], ["site", isInPreferredSite ? "preferred" : nil],
-            ["journal", hasJournalFiles ? "yes" : nil],
+            ["journal", hasJournalFiles ? "yes" : nil], ["series", series?.description],
         ]
         return fixed.filter { $0[1] != nil } + sharedSettings.sorted { $0.key < $1.key }.map { [Self.sharedSettingPrefix + $0.key, $0.value] }
+            + slaveSeries.sorted { $0.key < $1.key }.map { ["\(Self.slaveSeriesPrefix)\($0.key)", "\($0.value)"] }
     }
 
     /// Returns the reason that a master with this profile must refuse the slave, or nil if the `sharedSettings` known to both agree.
@@ -119,6 +129,6 @@ package struct NodeProfile: Equatable, Sendable {
 
 extension LinkRefusal {
     /// The refusal for a release before 0.3.0. It uses a reason code that every release knows, so both nodes log the message.
-    static let earlyRelease: LinkRefusal = LinkRefusal(
+    package static let earlyRelease: LinkRefusal = LinkRefusal(
         .badFrame, "the releases of these two nodes cannot run in one cluster: " + DDBVersion.upgradeAdvice)
 }

@@ -268,7 +268,9 @@ import SystemIO
         }
     }
 
-    private func handleRefusal(_ refusal: LinkRefusal) {
+    private func handleRefusal(_ received: LinkRefusal) {
+        // A master sends its profile to every node whose protocol it speaks.
+        let refusal: LinkRefusal = received.reason == .incompatible && masterProfile == nil ? .earlyRelease : received
         switch refusal.reason {
         case .notMaster:
             dropAndReconnect(refusal.explanation)

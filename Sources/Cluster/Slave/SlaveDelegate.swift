@@ -59,6 +59,7 @@ extension SlaveDelegate {
         profile.snapshotCount = context.counters.snapshotReceiveTimes.count
         profile.configurationFingerprint = context.configurationFingerprint
         profile.hasJournalFiles = context.replicationLog.journal?.index.segments.isEmpty == false
+        profile.series = context.database.series
         profile.wantsVote = context.settings.failover.votes
         profile.isInPreferredSite = context.settings.site == context.settings.failover.preferredSite
         return profile

@@ -63,6 +63,10 @@ extension SlaveRole: SnapshotJoiner {
         let diverged: Set<NodeID> = delegate.divergedNodes
         return (link.lastHeartbeat?.nodes ?? []).filter { $0.role == .master || !diverged.contains($0.id) }
     }
+    package func series(of node: NodeStatus) -> ServerSeries? {
+        node.role == .master ? link.masterProfile?.series : link.masterProfile?.slaveSeries[node.id]
+    }
+
     package var hasRebuildTurn: Bool {
         link.isJoined && link.masterProfile?.rebuildTurn == .node(context.id)
     }

@@ -231,6 +231,12 @@ import SystemIO
                 nodes, own: context.id, floor: max(lowestUsablePosition, promise), sparesMaster: prefersSlaveDonors && !isUnknown,
                 isNear: context.isInOwnSite)[...]
         failureReason = nil
+        if let own = context.database.series, let newest = remainingDonors.compactMap(slave.series(of:)).max(), newest > own {
+            remainingDonors.removeAll { slave.series(of: $0) ?? own > own }
+            guard !remainingDonors.isEmpty else {
+                return giveUp("every donor has a newer MariaDB than this node's \(own); install \(newest) here, and restart the node")
+            }
+        }
         fetchFromNextDonor()
     }
 

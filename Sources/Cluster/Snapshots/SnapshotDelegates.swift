@@ -36,6 +36,8 @@ package import ReplicationLog
     /// The nodes as the master last reported them.
     var knownNodes: [NodeStatus] { get }
     var masterAddress: NodeAddress? { get }
+    /// Returns the series of a node's MariaDB, if the master has told it.
+    func series(of node: NodeStatus) -> ServerSeries?
     /// Whether the master lets this slave begin an automatic rebuild now.
     var hasRebuildTurn: Bool { get }
     func suspendLink()

@@ -6,6 +6,7 @@ package import ClusterModel
 package enum AdminRequest: Equatable, Codable, Sendable {
     case features
     case config(ConfigRequest)
+    case upgradeState
     case backup(BackupRequest)
     /// It can contain the source's password.
     case importing(ImportRequest)
@@ -14,7 +15,7 @@ package enum AdminRequest: Equatable, Codable, Sendable {
     /// The audit log gets no secrets, and nothing about a request that only reads.
     package var auditText: String? {
         switch self {
-        case .features, .importing(.status), .backup(.status), .backup(.archiveEnd): nil
+        case .features, .upgradeState, .importing(.status), .backup(.status), .backup(.archiveEnd): nil
         case .config(let request): request.auditText
         case .backup(let request): "backup \(request.action.rawValue)"
         case .importing(let request): "import \(request.action.rawValue)"
@@ -29,6 +30,8 @@ package enum AdminReply: Equatable, Codable, Sendable {
     case history([ClusterConfiguration.Change])
     /// A quorum has stored the change.
     case changed(revision: Int)
+    /// `origin` is the series in which the node's data began.
+    case upgradeState(record: UpgradeRecord, origin: ServerSeries?)
     case jobStarted(id: String)
     case job(BackupJobStatus)
     case archiveEnd(last: GTID?, checkedAt: Moment)

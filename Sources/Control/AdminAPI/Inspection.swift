@@ -36,6 +36,8 @@ package struct Inspection: Equatable, Sendable {
         case feature
         /// The work that this node cannot do now, each with the reason.
         case obstacle
+        /// The accounts of the users that have a local one, as `user@host`, each with its host.
+        case account
         /// The fingerprints of keys.
         case fingerprint
         /// The reason why a part of the inspection failed.

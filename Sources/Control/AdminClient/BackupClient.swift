@@ -39,20 +39,31 @@ package struct BackupClient {
         }
     }
 
+    func takeBase() throws(CommandFailure) { _ = try run(.create(isNewRepository: false)) }
+
     /// Waits for a base backup, if the repository has none, and for a drill.
     func prove() throws(CommandFailure) { _ = try run(.prove) }
 
     package func restore(_ request: TableRestoreRequest) throws(CommandFailure) {
+        let isPlain: Bool = !request.table.table.isEmpty && !request.keepsForeignKeys && !request.keepsTriggers
+        if !isPlain, try client.overview().master?.features.contains(.controlMessages) == false {
+            throw CommandFailure("the master runs an older release, which restores only the rows of one table; finish the upgrade first")
+        }
+        let (original, copy): (String, String) =
+            request.table.table.isEmpty ? (request.table.database, request.copy.database) : ("\(request.table)", "\(request.copy)")
         for result in try run(.restoreTable(request)).tables {
-            let origin: String = "\(request.table) had at \(result.position) (\(result.time))"
+            let objects: String = result.objects.isEmpty ? "no foreign keys or triggers" : result.objects.joined(separator: ", ")
+            let summary: String =
+                "\(copy) has the \(result.rowCount) rows that \(original) had at \(result.position) (\(result.time)). It has \(objects)."
             let skipped: String = request.skipped.map(\.description).joined(separator: ", ")
             let warning: [String] = skipped.isEmpty ? [] : ["Its rows may differ from the original ones, because the replay has skipped \(skipped)."]
             let fields: [(String, JSON)] = [
-                ("table", .text("\(request.copy)")), ("rows", .number(result.rowCount)), ("position", .text(result.position)),
-                ("time", .text(result.time)),
+                ("table", .text(copy)), ("rows", .number(result.rowCount)), ("position", .text(result.position)),
+                ("time", .text(result.time)), ("objects", .list(result.objects.map { .text($0) })),
+                ("left_out", .list(result.omissions.map { .text($0) })),
             ]
             terminal.result(
-                ["\(request.copy) has the \(result.rowCount) rows that \(origin). It has no foreign keys or triggers."] + warning,
+                [summary] + warning + (result.omissions.isEmpty ? [] : ["These were left out:"] + result.omissions.map { "  " + $0 }),
                 json: .object(fields))
         }
     }

@@ -102,9 +102,40 @@ package struct ImportClient {
 
     package func check(_ source: ImportSource) throws(CommandFailure) -> Int32 { report(try findings(of: .check(source))) }
 
+    /// `ddbnode gateway allow`. Without addresses, it takes those of the running gateways.
+    package func allow(_ accounts: [String], addresses given: [String]) throws(CommandFailure) -> Int32 {
+        let cluster: ClusterOverview = try client.overview()
+        let addresses: [String] = given.isEmpty ? cluster.remoteGatewayAddresses : Set(given).sorted()
+        guard !addresses.isEmpty else {
+            throw CommandFailure("nothing was changed, because no gateway runs on another machine; start it, or give its address with --address")
+        }
+        guard cluster.master?.features.contains(.controlMessages) != false else {
+            throw CommandFailure("the master runs an older release; finish the upgrade first")
+        }
+        let missing: [ImportFinding] = try findings(of: .allow(accounts: accounts, addresses: addresses))
+        let summary: String =
+            "Logins from \(addresses.joined(separator: ", ")) now have the password and the privileges of \(accounts.joined(separator: ", "))."
+        terminal.result(
+            lines(of: missing) + [summary, "These accounts are copies, so repeat this command after a change of the original."],
+            json: .object([
+                ("accounts", .list(accounts.map { .text($0) })), ("addresses", .list(addresses.map { .text($0) })),
+                ("missing_grants", .list(missing.map { .text($0.fix) })),
+            ]))
+        return missing.isEmpty ? 0 : 1
+    }
+
+    /// The accounts that the running gateways lack would fail only after the cutover.
+    private func warnAboutLocalAccounts() {
+        guard let cluster = try? client.overview(), let master = cluster.master, !cluster.remoteGatewayAddresses.isEmpty,
+            let facts = try? client.run(.inspect, on: master.id)
+        else { return }
+        for finding in Diagnosis.gatewayFindings(cluster, Inspection(rows: facts.rows)) { terminal.warn("\(finding.message) \(finding.fix)") }
+    }
+
     package func status() throws(CommandFailure) -> Int32 { report(try readStatus()) }
 
     package func verify(accepting accepted: [String]) throws(CommandFailure) -> Int32 {
+        warnAboutLocalAccounts()
         let id: String = "c" + String(UInt64.random(in: 0 ... .max), radix: 16)
         let status = try request(.verify(id: id, accepted: accepted), plan: "", isConfirmed: true)
         guard status.comparison == id else { throw CommandFailure("the comparison did not end: \(reason(status))") }
@@ -157,6 +188,7 @@ package struct ImportClient {
             let cluster = try? client.overview()
             return cluster?.members.lazy.filter { $0.state?.isReplicating == true }.compactMap { client.obstacle(of: $0.id, in: cluster) }.first
         }
+        warnAboutLocalAccounts()
         let plan = "This compares both sides, makes the source read-only, and opens the cluster for writes."
         let status = try request(.cutover(options), plan: plan, isConfirmed: isConfirmed)
         guard status.phase == .cutOver else {
@@ -168,8 +200,10 @@ package struct ImportClient {
         // A client that ignores read_only usually writes again within this time.
         let deadline = ContinuousClock.now + .seconds(2)
         while ContinuousClock.now < deadline, (try? readStatus())?.problem == nil { SystemThread.pause(milliseconds: 200) }
-        return report(try wait { _ in true })
-    }
+        // `ddbnode gateway take-over` restarts the source now.
+let restarted: ContinuousClock.Instant = .now + Self.patience / 2
+return report(try wait { $0.problem?.isTransient != true || $0.hasSourceWrites || .now > restarted })
+}
 
     package func abort(isConfirmed: Bool) throws(CommandFailure) -> Int32 {
         let plan = "This drops the imported databases and accounts from the cluster. The source is not changed."

@@ -85,14 +85,8 @@ package struct OperationRunner {
         let followsPromotion: Bool = plan.steps.contains { if case .promote = $0 { true } else { false } }
         let cluster = try client.overview()
         switch step {
-        case .switchover(let from, let to):
-            // Writes wait while the new master catches up, so a large backlog must be gone first.
-            try waitUntilWorking([to])
-            try client.run(.switchover(nodeID(to)), on: from)
-            try client.wait(for: "node \(from) to follow node \(to)", seconds: timeoutSeconds, terminal) {
-                let now = try? client.overview()
-                return now?.member(from)?.isMaster == true ? "node \(from) is stepping down" : client.obstacle(of: from, in: now)
-            }
+        case .switchover(let from, let to): try switchOver(from: from, to: to)
+        case .chooseSeries(let series): try UpgradeClient(client, terminal, timeoutSeconds: timeoutSeconds).choose(series)
         case .promote(let id, let force, let isSiteLost):
             if try client.run(isSiteLost ? .promoteAfterSiteLoss : .promote(force: force), on: id)["lost"] != nil {
                 terminal.warn("acknowledged writes may have been lost")
@@ -113,6 +107,16 @@ package struct OperationRunner {
             let unanswered: String = try client.run(.acknowledge, on: cluster.reportedBy)["unanswered"] ?? "-"
             if unanswered != "-" { terminal.warn("node \(unanswered) did not answer, and keeps its report if it has one") }
         case .resume: try client.run(.resume, on: cluster.master?.id ?? cluster.reportedBy)
+        }
+    }
+
+    func switchOver(from: Int, to: Int) throws(CommandFailure) {
+        // Writes wait while the new master catches up, so a large backlog must be gone first.
+        try waitUntilWorking([to])
+        try client.run(.switchover(nodeID(to)), on: from)
+        try client.wait(for: "node \(from) to follow node \(to)", seconds: timeoutSeconds, terminal) {
+            let now = try? client.overview()
+            return now?.member(from)?.isMaster == true ? "node \(from) is stepping down" : client.obstacle(of: from, in: now)
         }
     }
 

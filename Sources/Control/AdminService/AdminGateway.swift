@@ -109,11 +109,11 @@ package struct AdminGateway {
             done(client.isOperator ? nil : ReplyError(.adminRefused, "an account may not change the cluster's secret: \(advice)"))
         // An import creates accounts with any privileges, and a restored table can have any table's rows. The configuration decides about
         // encryption, and about where all data is copied to.
-        case .importing(.start), .backup(.restoreTable), .config:
+        case .importing(.start), .importing(.allow), .backup(.restoreTable), .config:
             Privilege.operateCluster.check(client) { refusal in
                 if let refusal { done(refusal) } else { Privilege.importAccounts.check(client, done: done) }
             }
-        case .importing, .backup: Privilege.operateCluster.check(client, done: done)
+        case .importing, .backup, .upgradeState: Privilege.operateCluster.check(client, done: done)
         }
     }
 }

@@ -1,3 +1,4 @@
+import BlockingClient
 import ClusterModel
 import EventLoop
 import TableChecksums
@@ -27,6 +28,19 @@ struct SchemaComparison {
         return SchemaComparison(after.schema, replies, snapshots)
     }
 
+    /// MariaDB 10.11 and 11.8 print some tables differently.
+    private static func differOnlyInSpelling(_ first: TableSchema, _ second: TableSchema) -> Bool {
+        guard first.kind == .table || first.kind == .versioned else { return false }
+        let hasOtherDefaults: Bool = first.createStatement.contains(" DEFAULT x'") != second.createStatement.contains(" DEFAULT x'")
+        let respelled: [TableSchema] = [first, second].map { schema in
+            var table: TableDefinition = TableDefinition(DDLText(Array(schema.createStatement.utf8)))
+            table.moveInvisibleToEnd()
+            if hasOtherDefaults { table.reduceBinaryDefaults() }
+            return schema.replacing(definition: String(decoding: table.statement(named: ""), as: UTF8.self))
+        }
+        return respelled[0] == respelled[1]
+    }
+
     @LoopActor private init(_ master: TableSchema?, _ replies: [NodeID: Result<VerifyReply, VerifyError>], _ snapshots: VerifySnapshots) {
         self.masterSchema = master
         for id in snapshots.slaveIDs {
@@ -34,6 +48,7 @@ struct SchemaComparison {
             case .success(let reply):
                 switch (master, reply.schema) {
                 case (let wanted, let found) where wanted == found: matchingNodes.append(id)
+                case (let wanted?, let found?) where Self.differOnlyInSpelling(wanted, found): matchingNodes.append(id)
                 case (let wanted?, let found?): differenceByNode[id] = wanted.describeDifference(found)
                 case (_, nil): differenceByNode[id] = "it is missing here"
                 case (nil, _): differenceByNode[id] = "it is here, and not on the master"

@@ -115,7 +115,7 @@ package import Telemetry
     }
 
     /// Whether an operator's verification is running here or reading this node.
-    var isBusyForOperator: Bool { currentRun?.selection.isBackground == false || worker?.isBackground == false }
+    package var isBusyForOperator: Bool { currentRun?.selection.isBackground == false || worker?.isBackground == false }
 
     func startRun(_ selection: VerifySelection, done: @escaping @LoopActor (VerifyOutcome) -> Void) -> VerifyRun? {
         guard currentRun == nil else { return nil }

@@ -31,6 +31,8 @@ package struct VerifyOutcome {
 
     package func lineCount(_ state: State) -> Int { lines.count { $0.state == state } }
 
+    package var isClean: Bool { error == nil && lineCount(.differs) + lineCount(.unverified) == 0 }
+
     package var tableRows: [[String?]] {
         lines.sorted { a, b in (a.name?.description ?? "\u{10FFFF}", a.node) < (b.name?.description ?? "\u{10FFFF}", b.node) }.map { line in
             [

@@ -2,6 +2,7 @@ import ClusterModel
 package import EventLoop
 import LocalDatabase
 import MariaDBConnector
+import MariaDBServer
 package import NodeCore
 import NodeLogging
 import SchemaCatalog
@@ -236,14 +237,17 @@ package import TableChecksums
 
     private func readSchema(_ name: TableName, atLeast sequence: UInt64) async throws(VerifyError) -> VerifyReply {
         if sequence > context.appliedPosition.value.sequence { try await waitUntilApplied(sequence, milliseconds: Self.schemaWaitTimeoutMs) }
-        let shape: TableSchema?
+        var shape: TableSchema?
+        var periodEnd: String?
         do throws(VerifyError) {
-            shape = name.table == nil ? try await readDatabaseSchema(name) : try await readTableSchema(name)
+            if name.table == nil { shape = try await readDatabaseSchema(name) } else { (shape, periodEnd) = try await readTableSchema(name) }
         } catch .schemaChanged {
             // A table that is dropped during the query is reported as missing.
             shape = nil
         }
-        lastTable = shape.map { (name, $0) }
+        // Other clusters have one series, and may have nodes of release 0.3.0, which read the column itself.
+        if context.database.server?.files?.origin.hasLateEndOfTime != false { periodEnd = nil }
+        lastTable = shape.map { (name, $0.replacing { $0.name == periodEnd && $0.type == "timestamp" ? $0.asEndOfTime : $0 }) }
         // A slave's binlog may lack most transactions.
         let positions = try await query(["SELECT @@GLOBAL.gtid_binlog_pos, @@GLOBAL.gtid_slave_pos"])[0].rows.first ?? []
         let isSlave = verifier.delegate.applyPause != nil
@@ -255,12 +259,12 @@ package import TableChecksums
             kind: .database, definition: try await query([SchemaQueries.showCreate(name, .database)])[0].rows.first?.last.flatMap { $0 } ?? "")
     }
 
-    private func readTableSchema(_ name: TableName) async throws(VerifyError) -> TableSchema? {
+    private func readTableSchema(_ name: TableName) async throws(VerifyError) -> (TableSchema?, periodEnd: String?) {
         let described: TableQuery = TableQuery(ObjectName(database: name.database, name: name.table ?? ""), [.columns, .indexes, .indexTypes])
         let found = try await query([SchemaQueries.showCreate(name, .table)] + described.statements + (hasSnapshot ? [Self.releaseTableLockSQL] : []))
         guard let table = described.tables(in: found[1...described.statements.count].map(\.rows)).first,
             let kind = TableSchema.Kind(rawValue: table.type)
-        else { return nil }
+        else { return (nil, nil) }
         var definition = Self.firstRowField(found[0], 1)
         if kind == .sequence { definition = Self.firstRowField(try await query([SchemaQueries.showCreate(name, kind)])[0], 1) }
         guard definition.utf8.count <= Self.definitionBytesMax else {
@@ -271,9 +275,10 @@ package import TableChecksums
             return ColumnSchema(name: $0.name, type: $0.type, characterSet: isText ? $0.characterSet : nil, collation: isText ? $0.collation : nil)
         }
         let (index, key) = Self.chunkingIndex(table.indexes, columns)
-        return TableSchema(
+        let schema: TableSchema = TableSchema(
             kind: kind, definition: TemporaryIndex.removed(from: SchemaQueries.withoutAutoIncrement(definition)), engine: table.engine,
             isTransactional: table.isTransactional, columns: columns, index: index, key: key)
+        return (schema, table.columns.first { $0.generation == "ROW END" }?.name)
     }
 
     private static func firstRowField(_ result: SmallResult, _ index: Int) -> String {

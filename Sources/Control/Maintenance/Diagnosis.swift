@@ -1,4 +1,5 @@
 package import AdminAPI
+import ClusterModel
 package import JSONCoding
 package import Telemetry
 
@@ -41,6 +42,7 @@ package struct Diagnosis: Sendable {
         if let tables = cluster.master.flatMap({ surveyed[$0.id] }) ?? surveyed.min(by: { $0.key < $1.key })?.value { checkTables(tables) }
         checkDifferences(cluster, stores, sharedKeys: sharedKeys)
         checkConfiguration(cluster)
+        if let facts = cluster.master.flatMap({ stores[$0.id] }) { findings += Self.gatewayFindings(cluster, facts) }
         for node in cluster.members {
             guard let facts = inspections[node.id] else { continue }
             checkMachine(of: node, facts)
@@ -54,6 +56,19 @@ package struct Diagnosis: Sendable {
                 "clocks", [early.key, late.key].sorted(),
                 "The clock of node \(late.key) is \((late.value - early.value) / 1000) s ahead of node \(early.key)'s, so NOW() jumps at a failover.",
                 "Run an NTP client, such as systemd-timesyncd, on every machine.")
+        }
+    }
+
+    /// - Parameter facts: those of the master.
+    package static func gatewayFindings(_ cluster: ClusterOverview, _ facts: Inspection) -> [Finding] {
+        let accounts: [GatewayLogins.Account] = facts.all(.account).map { name, host in (String(name.dropLast(host.count + 1)), host) }
+        let addresses: [String] = cluster.remoteGatewayAddresses
+        return GatewayLogins.unmatched(accounts, gateways: addresses).map { user, host in
+            Finding(
+                check: "gateway-account", nodes: [],
+                message:
+                    "The account \(user)@\(host) matches no login through a gateway, because the master sees those from \(addresses.prefix(10).joined(separator: ", ")).",
+                fix: "If an application uses it, run ddbnode gateway allow \(user)@\(host). Otherwise drop it, or lock it.")
         }
     }
 
@@ -158,7 +173,9 @@ package struct Diagnosis: Sendable {
         let rolling = "then run ddbnode restart --rolling."
         compare("version", "ddbnode", versions.mapValues(\.version).filter { $1 != "" }, "Install the same release on every machine, \(rolling)")
         let servers = versions.mapValues { String($0.databaseVersion.prefix { $0 != "-" }) }.filter { $1 != "" }
-        compare("database-version", "MariaDB", servers, "Install the same MariaDB on every machine, \(rolling)")
+        let isUpgrading: Bool = Set(cluster.members.compactMap(\.series)).count > 1
+        compare(
+            "database-version", "MariaDB", servers, isUpgrading ? "Run ddbnode upgrade." : "Install the same MariaDB on every machine, \(rolling)")
         for key in sharedKeys {
             let isAccess: Bool = key.hasPrefix("backup.") && !["backup.schedule", "backup.keep", "backup.verifySchedule"].contains(key)
             let fix: String =

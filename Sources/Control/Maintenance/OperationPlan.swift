@@ -1,4 +1,4 @@
-import ClusterModel
+package import ClusterModel
 package import JSONCoding
 package import Telemetry
 
@@ -18,7 +18,7 @@ package struct OperationPlan: Equatable, Sendable {
     package enum Step: Equatable, Sendable {
         case switchover(from: Int, to: Int)
         case promote(Int, force: Bool, isSiteLost: Bool = false)
-        case setVote(Int, Bool), preferSite(String)
+        case setVote(Int, Bool), preferSite(String), chooseSeries(ServerSeries)
         case remove(Int), rebuild(Int), restart(Int)
         case pause, resume, acknowledge
 
@@ -29,6 +29,7 @@ package struct OperationPlan: Equatable, Sendable {
             case .promote(let id, let force, _): "Make node \(id) the master\(force ? " by force" : "")."
             case .setVote(let id, let votes): votes ? "Give node \(id) a vote." : "Take the vote from node \(id)."
             case .preferSite(let site): "Make \(site) the preferred site."
+            case .chooseSeries(let series): "Keep the master on MariaDB \(series) from now on."
             case .remove(let id): "Remove node \(id) from the cluster permanently."
             case .rebuild(let id): "Replace the database of node \(id) with a snapshot of another node."
             case .restart(let id): "Restart node \(id), which disconnects its clients."
@@ -45,6 +46,7 @@ package struct OperationPlan: Equatable, Sendable {
                 case .promote(let id, _, _): ("promote", id)
                 case .setVote(let id, let votes): (votes ? "vote-on" : "vote-off", id)
                 case .preferSite: ("prefer-site", nil)
+                case .chooseSeries: ("choose-series", nil)
                 case .remove(let id): ("remove", id)
                 case .rebuild(let id): ("rebuild", id)
                 case .restart(let id): ("restart", id)
@@ -83,6 +85,12 @@ package struct OperationPlan: Equatable, Sendable {
         case .acknowledge:
             steps = [.acknowledge]
             warnings = ["This restores nothing. The writes stay in cut-off in each node's data directory."]
+        }
+        for case .switchover(let from, let to) in steps {
+            guard let old = cluster.member(from)?.series, let new = cluster.member(to)?.series, new > old else { continue }
+            warnings.append(
+                "Node \(to) has MariaDB \(new), which node \(from) with \(old) may be unable to follow. ddbnode upgrade checks the nodes first.")
+            if case .switchover = request { steps.insert(.chooseSeries(new), at: 0) }
         }
     }
 
@@ -221,10 +229,13 @@ extension ClusterOverview {
         throw Refusal(reason: "the voters cannot change while there is a witness; remove node \(witness.id) first")
     }
 
-    /// Health counts first, then the site in which the master should stay, and then the applied position.
-    fileprivate func best(of nodes: [Member]) -> Member? {
-        func rank(_ node: Member) -> (Int, Int, Position) {
-            (node.problem == nil ? 1 : 0, node.site == preferredSite ?? master?.site ? 1 : 0, node.applied ?? .start)
+    /// The master's series of MariaDB counts first, then health, then the site in which the master should stay, and then the applied position.
+    func best(of nodes: [Member]) -> Member? {
+        func rank(_ node: Member) -> (Int, Int, Int, Position) {
+            (
+                node.series == master?.series ? 1 : 0, node.problem == nil ? 1 : 0, node.site == preferredSite ?? master?.site ? 1 : 0,
+                node.applied ?? .start
+            )
         }
         return nodes.max { rank($0) < rank($1) }
     }
@@ -232,8 +243,11 @@ extension ClusterOverview {
     fileprivate func switchover(to target: Int?) throws(Refusal) -> OperationPlan.Step {
         let master = try requiredMaster()
         let candidates = members.filter { !$0.isMaster && !$0.isWitness && $0.votes && $0.state?.isReplicating == true }
+        func isOlder(_ node: Member, than other: Member) -> Bool { node.series.map { $0 < other.series ?? $0 } ?? false }
         guard let target else {
-            guard let best = best(of: candidates) else { throw Refusal(reason: "no slave can become master now; see ddbnode status") }
+            guard let best = best(of: candidates.filter { !isOlder($0, than: master) }) else {
+                throw Refusal(reason: "no slave can become master now; see ddbnode status")
+            }
             return .switchover(from: master.id, to: best.id)
         }
         let node = try reachable(target)
@@ -243,6 +257,12 @@ extension ClusterOverview {
                 reason:
                     "node \(target) cannot become master: it \(node.isWitness ? "is a witness" : node.isNonVoter ? "has no vote" : node.problem ?? "does not vote yet")"
             )
+        }
+        guard !isOlder(node, than: master) else {
+            throw Refusal(reason: "node \(target) has an older MariaDB than the master; ddbnode upgrade revert verifies it, and then switches over")
+        }
+        if let older = members.first(where: { !$0.isMaster && $0.isWorking && isOlder($0, than: node) }), isOlder(master, than: node) {
+            throw Refusal(reason: "node \(target) has a newer MariaDB than node \(older.id), which may be unable to follow it; run ddbnode upgrade")
         }
         return .switchover(from: master.id, to: target)
     }

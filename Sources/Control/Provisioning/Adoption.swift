@@ -40,7 +40,7 @@ package struct Adoption {
         let datadir = realpath(given, nil).map { path in (String(cString: path), free(path)).0 } ?? Installation.absolute(given)
         let configPath = config.map(Installation.absolute) ?? data + "/node.json"
         let (installed, written) = try check(datadir, configPath: configPath)
-        let file = try defaultsFile.map { path throws(CommandFailure) in try OptionFile(path: path, series: Self.series(written ?? installed)) }
+        let file = try defaultsFile.map { path throws(CommandFailure) in try OptionFile(path: path, series: "\(written ?? installed)") }
         if let line = file?.foreignDirectory(datadir: datadir) {
             throw CommandFailure("\(line.place): \(line.option.name) keeps files outside the data directory; move them there, and remove the line")
         }
@@ -52,11 +52,11 @@ package struct Adoption {
             settings.serverProgramPath = serverProgram
             return if case .rejected(let reasons) = DatabaseOptionCheck(settings) { reasons.joined(separator: "; ") } else { nil }
         }
-        if file != nil { options = OptionFile.keepingCharacterSet(options, ofVersion: written ?? installed) }
-        let upgrades = written.map { $0.prefix(2) != installed.prefix(2) } ?? true
+        if file != nil { options = OptionFile.keepingCharacterSet(options, of: written ?? installed) }
+        let upgrades: Bool = written != installed
         if upgrades {
-            let origin = written.map { "MariaDB " + Self.series($0) } ?? "an unknown version"
-            terminal.warn("the files of \(origin) are upgraded to \(Self.series(installed)), which --undo does not reverse")
+            let origin = written.map { "MariaDB \($0)" } ?? "an unknown version"
+            terminal.warn("the files of \(origin) are upgraded to \(installed), which --undo does not reverse")
             if isatty(STDIN_FILENO) == 1 { try terminal.confirm() }
         }
         // The server combines several lines of this option.
@@ -69,7 +69,7 @@ package struct Adoption {
         let instructions: [String]
         do throws(CommandFailure) {
             instructions = try writeConfiguration(configPath, options, listen: listen, port: file?["port"].flatMap { UInt16($0) } ?? 3306)
-            dropped += try prepare(options, upgrades: upgrades)
+            dropped += try prepare(options, upgradingTo: upgrades ? installed : nil)
             let owner = listen == nil ? nil : SystemService.owner
             try? FileTree.changeOwner(of: data, user: owner?.user ?? geteuid(), group: owner?.group)
         } catch {
@@ -86,14 +86,8 @@ package struct Adoption {
             ], json: .object(fields))
     }
 
-    private static func series(_ version: [Int]) -> String { version.prefix(2).map(String.init).joined(separator: ".") }
-
-    private static func version(in text: String?) -> [Int]? {
-        text?.firstMatch(of: /(\d+\.\d+\.\d+)-MariaDB/)?.1.split(separator: ".").compactMap { Int($0) }
-    }
-
-    /// Changes nothing. Returns the installed server's version, and that of the files if it is known.
-    private func check(_ datadir: String, configPath: String) throws(CommandFailure) -> ([Int], [Int]?) {
+    /// Changes nothing. Returns the installed server's series, and that of the files if it is known.
+    private func check(_ datadir: String, configPath: String) throws(CommandFailure) -> (ServerSeries, ServerSeries?) {
         guard !FileIO.exists(datadir + "/mysql.ibd") else { throw CommandFailure("\(datadir) belongs to MySQL 8; start it, and use ddbnode import") }
         guard FileIO.exists(datadir + "/mysql"), FileIO.exists(datadir + "/aria_log_control") else {
             throw CommandFailure("\(datadir) is not a MariaDB data directory, or is not readable; SELECT @@datadir shows the path", .usage)
@@ -111,13 +105,13 @@ package struct Adoption {
             throw CommandFailure("\(data) is not empty, and nothing was changed; give another directory with --data")
         }
         guard !FileIO.exists(configPath) else { throw CommandFailure("\(configPath) exists already; give another with --config") }
-        guard let installed = Self.version(in: programs.serverVersion()) else {
+        guard let installed = programs.series() else {
             throw CommandFailure("mariadbd is missing; install it: apt-get install mariadb-server-core mariadb-client mariadb-backup")
         }
-        let written = ["mariadb_upgrade_info", "mysql_upgrade_info"].compactMap { Self.version(in: try? TextFile.read(datadir + "/" + $0)) }.first
-        if let written, installed.prefix(2).lexicographicallyPrecedes(written.prefix(2)) {
+        let written: ServerSeries? = try? SeriesRecord.series(of: datadir)
+        if let written, installed < written {
             throw CommandFailure(
-                "the files are of MariaDB \(Self.series(written)), and \(Self.series(installed)) is installed; install the newer one")
+                "the files are of MariaDB \(written), and \(installed) is installed; install the newer one")
         }
         return (installed, written)
     }
@@ -196,11 +190,11 @@ package struct Adoption {
     }
 
     /// Returns a message for each login and object that will stop working.
-    private func prepare(_ options: [String: String], upgrades: Bool) throws(CommandFailure) -> [String] {
-        terminal.progress(upgrades ? "running mariadb-upgrade" : "checking the files")
+    private func prepare(_ options: [String: String], upgradingTo series: ServerSeries?) throws(CommandFailure) -> [String] {
+        terminal.progress(series != nil ? "running mariadb-upgrade" : "checking the files")
         let found: AdoptedFiles.Findings
         do throws(OperationFailure) {
-            if upgrades { try files(options).upgrade() }
+            if let series { try files(options).upgrade(to: series) }
             found = try files(options).prepareForNode()
         } catch {
             // The server's own advice would decide the last transactions without their binlog.
@@ -276,6 +270,7 @@ package struct Adoption {
 
     private func moveBack() throws(CommandFailure) {
         let fields = try origin()
+        SeriesRecord.remove(in: database)
         guard rename(database, fields[0]) == 0 else { throw CommandFailure("\(SystemError("rename \(database) to \(fields[0])")); run this as root") }
         for name in (try? FileIO.entryNames(in: saved + "/files")) ?? [] { rename("\(saved)/files/\(name)", "\(fields[0])/\(name)") }
         let owner: [UInt32] = fields[2].split(separator: ":").compactMap { UInt32($0) }

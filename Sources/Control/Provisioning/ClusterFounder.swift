@@ -14,6 +14,11 @@ package struct ClusterFounder {
     private static let defaultName: String = "ddb"
     private static let defaultAdministrator: String = "admin"
 
+    private static let gatewayInstructions: [String] = [
+        "The cluster has a new secret, so every gateway needs a new token. Run the first command here, and the second on each gateway's machine:", "",
+        "  ddbnode token create --gateway", "  ddbnode join <token> --gateway --force",
+    ]
+
     private let installation: Installation
     private let restoration: Restoration
     /// Each of these is nil if the operator has not chosen it. A restored cluster then keeps what it had.
@@ -67,7 +72,7 @@ package struct ClusterFounder {
             restored?.report ?? [],
             ["The configuration is in \(installation.configPath), and the data in \(installation.dataPath)."],
             hasStarted ? ["The cluster \(name) runs, with this node as its master."] : installation.startInstructions, [account] + login,
-            TokenClient.instructions(token: "\(token)", expiry: expiry),
+            TokenClient.instructions(token: "\(token)", expiry: expiry), restored?.isClone == false ? Self.gatewayInstructions : [],
         ]
         let fields: [(String, JSON)] = [
             ("cluster", .text(name)), ("started", .boolean(hasStarted)), ("administrator", .text(user)), ("password_file", .text(passwordPath)),

@@ -69,10 +69,9 @@ package struct ClusterJoiner {
         guard grant.protocols.overlaps(Int(ProtocolVersion.oldestSupported.number)...Int(ProtocolVersion.newestSupported.number)) else {
             return "incompatible version: the cluster runs ddbnode \(grant.version), and this is \(DDBVersion.text); install the cluster's release"
         }
-        func series(_ version: String) -> String { version.split(separator: ".").prefix(2).joined(separator: ".") }
-        if let own = serverVersion.map(series), own != series(grant.databaseVersion) {
-            return "incompatible version: the cluster runs MariaDB \(series(grant.databaseVersion)), and this machine has \(own); "
-                + "a new node needs the cluster's series in order to take a snapshot"
+        if let own = serverVersion.flatMap({ ServerSeries(version: $0) }), let needed = ServerSeries(version: grant.databaseVersion), own < needed {
+            return "incompatible version: the cluster runs MariaDB \(needed), and this machine has \(own); "
+                + "a new node needs that series or a later one in order to take a snapshot"
         }
         let offsetSeconds = (unixTimeMs - grant.unixTimeMs) / 1000
         guard abs(offsetSeconds) > clockOffsetSecondsMax else { return nil }

@@ -62,7 +62,10 @@ package struct GatewayJoiner {
                 "the gateway's files can't be written: \(error); run the command as root, or choose your own paths with --config and --data")
         }
         let starts: Bool = installation.startsService && SystemService.isAvailable
-        if starts { try start(terminal) }
+        if starts {
+            try SystemService.start()
+            try Self.awaitService(data: installation.dataPath, terminal)
+        }
         let addresses: String = [listen == "off" ? nil : listen, socketPath].compactMap(\.self).joined(separator: " and ")
         terminal.result(
             ["The configuration is in \(installation.configPath). Applications reach the cluster \(token.clusterName) at \(addresses)."]
@@ -74,10 +77,9 @@ package struct GatewayJoiner {
             ]))
     }
 
-    /// Starts the service, and waits until a master has admitted the gateway.
-    private func start(_ terminal: Terminal) throws(CommandFailure) {
-        try SystemService.start()
-        let client: ClusterClient = ClusterClient(NodeAccess(.dataDirectory(installation.dataPath)))
+    /// Waits until a master has admitted the gateway.
+    static func awaitService(data: String, _ terminal: Terminal) throws(CommandFailure) {
+        let client: ClusterClient = ClusterClient(NodeAccess(.dataDirectory(data)))
         do throws(CommandFailure) {
             try client.wait(for: "the gateway", seconds: 30, terminal) { () throws(CommandFailure) in
                 guard SystemService.isRunning else { throw CommandFailure("the service has stopped") }
@@ -95,7 +97,8 @@ package struct GatewayJoiner {
         // A gateway that is to get a new key still has its port.
         guard !FileIO.exists(keyPath), let address = NodeAddress(listen), let error = LocalNetwork.bindError(address) else { return }
         throw CommandFailure(
-            "cannot listen on \(address): \(error.reason); stop the MariaDB server on this machine, or choose another address with --mysql-listen")
+            "cannot listen on \(address): \(error.reason); if the MariaDB server on this machine is being imported, add --mysql-listen 127.0.0.1:3307 --mysql-socket off, "
+                + "and run ddbnode gateway take-over later; otherwise stop that server, or choose another address")
     }
 
     /// Writes the configuration last, so that the command can be repeated after a failure.

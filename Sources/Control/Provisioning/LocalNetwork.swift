@@ -18,13 +18,28 @@ enum LocalNetwork {
         hints.ai_socktype = Int32(SOCK_STREAM.rawValue)
         guard getaddrinfo(host, nil, &hints, &list) == 0, let first = list else { return [] }
         defer { freeaddrinfo(first) }
-        return sequence(first: first) { $0.pointee.ai_next }.compactMap { entry in
-            var text = [CChar](repeating: 0, count: 128)
-            guard getnameinfo(entry.pointee.ai_addr, entry.pointee.ai_addrlen, &text, socklen_t(text.count), nil, 0, NI_NUMERICHOST) == 0 else {
-                return nil
-            }
-            return String(decoding: text.prefix { $0 != 0 }.map(UInt8.init(bitPattern:)), as: UTF8.self)
-        }
+        return sequence(first: first) { $0.pointee.ai_next }.compactMap { numericHost(of: $0.pointee) }
+    }
+
+    /// The address of this machine from which it reaches another. Nothing is sent.
+    static func ownAddress(towards host: String) -> String? {
+        var hints: addrinfo = addrinfo()
+        var list: UnsafeMutablePointer<addrinfo>? = nil
+        hints.ai_socktype = Int32(SOCK_DGRAM.rawValue)
+        guard getaddrinfo(host, "9", &hints, &list) == 0, let entry = list?.pointee else { return nil }
+        defer { freeaddrinfo(list) }
+        let descriptor: Int32 = socket(entry.ai_family, entry.ai_socktype, 0)
+        defer { close(descriptor) }
+        // The entry has room for an address of its family.
+        var length: socklen_t = entry.ai_addrlen
+        guard connect(descriptor, entry.ai_addr, length) == 0, getsockname(descriptor, entry.ai_addr, &length) == 0 else { return nil }
+        return numericHost(of: entry)
+    }
+
+    private static func numericHost(of entry: addrinfo) -> String? {
+        var text: [CChar] = [CChar](repeating: 0, count: 128)
+        guard getnameinfo(entry.ai_addr, entry.ai_addrlen, &text, socklen_t(text.count), nil, 0, NI_NUMERICHOST) == 0 else { return nil }
+        return String(decoding: text.prefix { $0 != 0 }.map(UInt8.init(bitPattern:)), as: UTF8.self)
     }
 
     /// The host to bind in order to be reached as `address`. Debian maps a machine's own name to 127.0.1.1, which

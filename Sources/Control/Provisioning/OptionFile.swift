@@ -1,4 +1,5 @@
 import AdminClient
+import ClusterModel
 import DataDirectory
 import NodeConfig
 import SystemIO
@@ -54,12 +55,12 @@ struct OptionFile {
         String(text).replacing(/\\([\\'"st])/) { ["s": " ", "t": "\t"][String($0.1)] ?? String($0.1) }
     }
 
-    /// Adds the default character set or collation of a server's version, where it differs from a node's
+    /// Adds the default character set or collation of a server's series, where it differs from a node's
     /// utf8mb4_general_ci.
-    static func keepingCharacterSet(_ options: [String: String], ofVersion version: [Int]) -> [String: String] {
+    static func keepingCharacterSet(_ options: [String: String], of series: ServerSeries) -> [String: String] {
         var options = options
         guard options["collation_server"] == nil else { return options }
-        if version.lexicographicallyPrecedes([11, 6]) {
+        if series < ServerSeries(11, 6) {
             options["character_set_server"] = options["character_set_server"] ?? "latin1"
         } else if (options["character_set_server"] ?? "utf8mb4").lowercased() == "utf8mb4" {
             let mapping = options["character_set_collations"] ?? "utf8mb4=uca1400_ai_ci"

@@ -6,7 +6,7 @@ import SystemIO
 /// The systemd service `ddbnode` and its user.
 package enum SystemService {
     static let userName: String = "ddbnode"
-    private static let dropInDirectory: String = "/etc/systemd/system/ddbnode.service.d"
+    static let dropInDirectory: String = "/etc/systemd/system/ddbnode.service.d"
 
     /// The service's user, if it exists and this process may give files to it.
     package static var owner: (user: UInt32, group: UInt32)? {

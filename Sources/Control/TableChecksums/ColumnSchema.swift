@@ -16,6 +16,15 @@ package struct ColumnSchema: Hashable, Codable, Sendable {
         self.collation = collation
     }
 
+    /// The period's end of a current row is in 2038 or in 2106, depending on the series. A column of this type is read as the former.
+    private static let endOfTimeType: String = "end of time"
+    private static let endOfTimeSQL: String = "'2038-01-19 03:14:07.999999'"
+
+    /// The same column, if it ends the period of a table of which only the current rows are read.
+    package var asEndOfTime: ColumnSchema { ColumnSchema(name: name, type: Self.endOfTimeType) }
+
+    private var operand: String { type == Self.endOfTimeType ? Self.endOfTimeSQL : Quoting.identifier(name) }
+
     /// How a value is converted to text for the checksum, so that different values never yield the same text.
     private enum ValueEncoding {
         case temporalOrAddress
@@ -35,7 +44,7 @@ package struct ColumnSchema: Hashable, Codable, Sendable {
         switch type {
         case "tinyint", "smallint", "mediumint", "int", "bigint", "decimal", "year": .number
         case "date", "time", "datetime", "timestamp", "uuid", "inet6",
-            "inet4":
+            "inet4", Self.endOfTimeType:
             .temporalOrAddress
         case "float", "double": .floatingPoint
         case "enum", "set", "bit": .enumSetOrBit
@@ -48,7 +57,7 @@ package struct ColumnSchema: Hashable, Codable, Sendable {
 
     /// The SQL expression for the value, with a length prefix so that different rows never render identically. NULL renders as `N`.
     var checksumExpression: String {
-        let name = Quoting.identifier(name)
+        let name: String = operand
         let value =
             switch valueEncoding {
             case .temporalOrAddress, .number: name
@@ -72,12 +81,13 @@ package struct ColumnSchema: Hashable, Codable, Sendable {
 
     /// The SQL expression that selects the value as a part of a `Key`.
     var keyExpression: String {
-        let name = Quoting.identifier(name)
+        let name: String = operand
         return valueEncoding == .text || valueEncoding == .binary ? "HEX(\(name))" : name
     }
 
     /// Returns one value of a `Key` as an SQL literal, or nil if it is malformed. The value comes from another node and could inject SQL.
     func sqlLiteral(_ part: String) -> String? {
+        guard type != Self.endOfTimeType else { return Quoting.identifier(name) }
         switch valueEncoding {
         case .text:
             guard let characterSet, let collation, part.isHexadecimal, part.utf8.count % 2 == 0 else { return nil }

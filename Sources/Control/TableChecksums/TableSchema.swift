@@ -34,6 +34,13 @@ package struct TableSchema: Hashable, Codable, Sendable {
         self.keyColumns = key
     }
 
+    /// Returns the schema with another text of its definition, and with its columns changed.
+    package func replacing(definition: String? = nil, columns change: (ColumnSchema) -> ColumnSchema = \.self) -> TableSchema {
+        TableSchema(
+            kind: kind, definition: definition ?? createStatement, engine: engine, isTransactional: isTransactional, columns: columns.map(change),
+            index: chunkIndexName, key: keyColumns.map(change))
+    }
+
     /// The parts of an object that are compared.
     package enum ComparisonMode: Equatable, Sendable {
         case definitionOnly

@@ -30,6 +30,8 @@ package struct ClusterOverview: Equatable, Sendable {
             self.address = address
         }
 
+        package var series: ServerSeries? { ServerSeries(version: databaseVersion) }
+
         package var role: String { isWitness ? "witness" : state == nil ? "unknown" : isMaster ? "master" : "slave" }
 
         /// The node's own `health`, unless that says that all is well, which may be untrue of the cluster.
@@ -104,6 +106,9 @@ package struct ClusterOverview: Equatable, Sendable {
     }
 
     package var master: Member? { members.first(where: \.isMaster) }
+    /// The addresses of the gateways, as the master sees them. A gateway on its own machine counts as `localhost`.
+    package var remoteGatewayAddresses: [String] { Set(gateways.map(\.address)).subtracting(["local"]).sorted() }
+
     /// Whether the node that answered has no part in the cluster, so that the others' silence means nothing.
     package var isReportedByOutsider: Bool { [.removed, .copy].contains(member(reportedBy)?.state) }
     package func member(_ id: Int) -> Member? { members.first { $0.id == id } }
@@ -140,7 +145,14 @@ package struct ClusterOverview: Equatable, Sendable {
     }
 
     /// Remarks for an operator that do not affect the cluster's health.
-    package var notes: [String] { settingsNotes.map { $0.message + " " + $0.advice } + [preferenceNote, lostSiteNote].compactMap(\.self) }
+    package var notes: [String] {
+        settingsNotes.map { $0.message + " " + $0.advice } + [preferenceNote, lostSiteNote, seriesNote].compactMap(\.self)
+    }
+
+    private var seriesNote: String? {
+        let series: [String] = Set(members.compactMap(\.series)).sorted().map(\.description)
+        return series.count > 1 ? "The nodes run MariaDB \(series.joined(separator: " and ")). ddbnode upgrade shows the next step." : nil
+    }
 
     var adviceFields: [(String, JSON)] { [("notes", .list(notes.map { .text($0) })), ("sites", .list(siteLosses.map(\.json)))] }
 

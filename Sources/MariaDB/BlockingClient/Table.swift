@@ -71,6 +71,10 @@ package struct Table: Equatable, Sendable {
         try read(on: server, where: isImported("TABLE_SCHEMA"))
     }
 
+    package static func all(in database: String, on server: BlockingConnection) throws(OperationFailure) -> [Table] {
+        try read(on: server, where: "TABLE_SCHEMA = \(Quoting.stringLiteral(database))").filter { $0.database == database }
+    }
+
     package static func timeZoneTables(on server: BlockingConnection) throws(OperationFailure) -> [Table] {
         try read(on: server, where: "TABLE_SCHEMA = 'mysql' AND TABLE_NAME LIKE 'time\\_zone%'")
     }

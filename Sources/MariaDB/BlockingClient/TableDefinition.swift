@@ -33,12 +33,43 @@ package struct TableDefinition: Equatable, Sendable {
 
     package mutating func removeForeignKeys() { items.removeAll { $0.has("constraint _ foreign key") } }
 
-    package mutating func removeDefaultsFromSequences() {
+    package var foreignKeys: [[DDLToken]] { items.filter { $0.has("constraint _ foreign key") } }
+
+    /// Lets the defaults draw from the sequences of another database, and removes those that draw from any other. Returns their columns.
+    package mutating func moveSequences(of database: String, to copy: String?) -> [String] {
+        var columns: [String] = []
         for (index, item) in items.enumerated() {
-            guard let range = Self.defaultClause(of: item), item[range].contains(where: { ["nextval", "lastval", "setval"].contains($0.word) }) else {
-                continue
+            guard let range = Self.defaultClause(of: item) else { continue }
+            // The server prints a call as the function, a parenthesis, the database, a dot and the sequence.
+            let names: [Int] = range.filter { ["nextval", "lastval", "setval"].contains(item[$0].word) }.map { $0 + 2 }
+            if let copy, names.allSatisfy({ $0 + 1 < item.count && item[$0].content == database && item[$0 + 1].word == "." }) {
+                for name in names { items[index][name].bytes = Array(Quoting.identifier(copy).utf8) }
+            } else if !names.isEmpty {
+                items[index].removeSubrange(range)
+                columns.append(item[0].content)
             }
-            items[index].removeSubrange(range)
+        }
+        return columns
+    }
+
+    /// MariaDB 10.11 and 11.8 print that word in different places.
+    package mutating func moveInvisibleToEnd() {
+        for (index, item) in items.enumerated() {
+            if let found = item.firstIndex(where: { $0.depth == 0 && $0.word == "invisible" }) { items[index].append(items[index].remove(at: found)) }
+        }
+    }
+
+    /// Keeps what MariaDB 10.11 prints reliably of a binary default, which is ASCII other than `?`. The result serves only for a comparison.
+    package mutating func reduceBinaryDefaults() {
+        let escapes: [UInt8: String] = [0: "\\0", 0x0A: "\\n", 0x0D: "\\r", 0x5C: "\\\\", 0x27: "''"]
+        for (index, item) in items.enumerated() where item.count > 2 && item[1].word.hasSuffix("binary") {
+            guard let value = Self.defaultClause(of: item)?.dropFirst() else { continue }
+            var text: [UInt8] = Array(item[value].flatMap(\.bytes))
+            if let digits = String(decoding: text, as: UTF8.self).wholeMatch(of: /x'([0-9A-Fa-f]*)'/)?.1 {
+                let bytes: [UInt8] = digits.matches(of: /../).compactMap { UInt8($0.0, radix: 16) }
+                text = [0x27] + bytes.flatMap { escapes[$0].map { Array($0.utf8) } ?? [$0] } + [0x27]
+            }
+            items[index].replaceSubrange(value, with: [DDLToken(blanks: [0x20], bytes: text.filter { $0 < 0x80 && $0 != 0x3F }, depth: 0)])
         }
     }
 

@@ -135,9 +135,9 @@ final class ImportDriver {
             }
             if isReverse, let problem = try ReverseReplication.problem(of: source) {
                 try ReverseReplication.redirect(source, to: cluster)
-                throw OperationFailure("the source does not follow the cluster: \(problem)")
-            }
-        } catch {
+                throw .transient("the source does not follow the cluster: \(problem)")
+}
+} catch {
             watchedSource = nil
             if isReverse, record[.sourceWrites].isEmpty { throw error }
         }
@@ -178,7 +178,7 @@ final class ImportDriver {
         case .abort: try beginAbort(record)
         case .revert: try revert(record)
         case .finish: try finish(record)
-        case .check, .status: break
+        case .check, .status, .allow: break
         }
     }
 

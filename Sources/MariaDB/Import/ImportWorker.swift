@@ -1,5 +1,6 @@
 import AdminAPI
 import BlockingClient
+import ClusterModel
 import Dispatch
 import Glibc
 import ImportMachine
@@ -50,6 +51,13 @@ package struct ImportWorker: Sendable {
             case .report: return .report(progress.current.report)
             case .refuse(let reason): return .refused(reason)
             case .check(let source): return .findings(try check(source).all)
+            case .allow(let accounts, let addresses, let isImporting):
+                guard addresses.allSatisfy({ NodeAddress(host: $0, port: 0).isNumeric && !GatewayLogins.isLocal($0) }) else {
+                    return .refused("a gateway's address must be numeric, and not a loopback address")
+                }
+                return .findings(
+                    try GatewayAccounts(cluster: cluster, connection: cluster.connect(nil), isImporting: isImporting).allow(accounts, from: addresses)
+                )
             case .checkAndStart(let source):
                 let findings: Findings = try check(source)
                 guard !findings.hasObstacle else { return .findings(findings.all) }

@@ -5,7 +5,7 @@ import Dispatch
 package import EventLoop
 import Glibc
 package import MariaDBConnector
-import MariaDBServer
+package import MariaDBServer
 package import NodeConfig
 package import NodeLogging
 import StatementGate
@@ -64,6 +64,11 @@ import TLS
     private var connectAttempt: ConnectAttempt?
     private var isStopped = false
     private var version: String = ""
+    /// The series of the server, even if it does not start. Nil until it is known.
+    package private(set) var series: ServerSeries?
+    /// The record of a private server's files, once it has run.
+    package private(set) var files: SeriesRecord?
+    package private(set) var isUpgrading: Bool = false
     /// The endpoint of a server that `suspend` has left running.
     private var suspendedEndpoint: DatabaseEndpoint?
     /// Whether the running server was started as a master's, and has since become a slave's without a restart.
@@ -253,7 +258,12 @@ import TLS
     // MARK: Private
 
     private func handleServerEvent(_ event: ServerEvent) {
+        isUpgrading = event == .upgrading
         switch event {
+        case .seriesFound(let found): series = found
+        case .upgrading:
+            startingPID = nil
+            log.logAndAudit("upgrading the database's files", ["to": series?.description ?? "-"])
         case .creating: log.notice("creating the database")
         case .orphanStopped(let pid): log.warning("a database left behind by an earlier run was stopped", ["pid": "\(pid)"])
         case .starting(let pid):
@@ -262,7 +272,7 @@ import TLS
         case .ready(let server):
             startingPID = nil
             endpoint = .socket(server.socket)
-            (version, hasResumed) = (server.version, false)
+            (version, hasResumed, files) = (server.version, false, server.files)
             log.info("database ready", ["pid": "\(server.pid)", "version": server.version])
             self.onEvent(.up(version: server.version))
         case .exited(let exit):
@@ -356,6 +366,7 @@ import TLS
             case .success(let connection):
                 this.livenessConnection = connection
                 this.endpoint = endpoint
+                this.series = ServerSeries(version: connection.serverVersion)
                 connection.onLostWhileIdle = { [weak this] in this?.handleExternalDisconnect("it closed the connection") }
                 this.onEvent(.up(version: connection.serverVersion))
             case .failure(let error) where error.number == 1045 || error.number == 1698 || error.number == 1130:

@@ -47,6 +47,8 @@ package import NodeConfig
             loop, paths: [directory, directory + "/mariadb"], applied: appliedPosition, silentAfterMs: settings.failover.activeDatabaseTimeoutMs)
     }
 
+    package var series: ServerSeries? { server?.series }
+
     package var isUp: Bool { server?.endpoint != nil }
     /// The target of the node's own connections. Nil while the server is down.
     package var administratorTarget: DatabaseTarget? { server?.administratorTarget }

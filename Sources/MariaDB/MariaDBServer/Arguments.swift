@@ -40,9 +40,8 @@ enum Arguments {
     }
 
     static func overridableDefaults(_ settings: [ServerSetting]) -> [String] {
-        characterSetDefaults(for: settings) + [
-            "--default-storage-engine=InnoDB",
-            "--performance-schema=0", "--max-binlog-size=256M", "--max-allowed-packet=64M", "--loose-feedback=OFF",
+        characterSetDefaults(for: settings) + ServerSetting.applicationDefaults.flatMap(\.arguments) + [
+            "--performance-schema=0", "--max-binlog-size=256M", "--loose-feedback=OFF",
             // Snapshots and base backups copy the system tablespace whole, and by default a little undo extends it by 64 MiB.
             "--innodb-autoextend-increment=8",
             // A planned restart reloads the whole cache, instead of a quarter.

@@ -1,3 +1,4 @@
+package import ClusterModel
 import Glibc
 import SystemIO
 
@@ -14,6 +15,9 @@ package enum MariaDBServerError: Error, Sendable, Equatable, CustomStringConvert
     case creationFailed(how: String, lastLogLines: [String])
     case startFailed(how: String, lastLogLines: [String])
     case stopFailed(how: String, lastLogLines: [String])
+    case newerFiles(files: ServerSeries, installed: ServerSeries)
+    case damagedSeriesRecord(path: String)
+    case upgradeFailed(program: String, how: String, log: String, lastLogLines: [String])
     /// A program failed while taking or restoring a snapshot. `how` describes its exit.
     case snapshotFailed(program: String, how: String, lastLogLines: [String])
     /// The received snapshot differs from the one that was sent, or cannot be used.
@@ -35,6 +39,12 @@ package enum MariaDBServerError: Error, Sendable, Equatable, CustomStringConvert
         case .creationFailed(let how, let lines): "the database's files could not be created: mariadb-install-db \(how)" + Self.logTailMessage(lines)
         case .startFailed(let how, let lines): "mariadbd does not start: it \(how)" + Self.logTailMessage(lines)
         case .stopFailed(let how, let lines): "mariadbd did not stop cleanly: it \(how)" + Self.logTailMessage(lines)
+        case .newerFiles(let files, let installed):
+            "the database's files are of MariaDB \(files), and this machine has \(installed), which would damage them; install \(files) again"
+        case .damagedSeriesRecord(let path): "\(path) is damaged; copy it from another node with the same series of MariaDB"
+        case .upgradeFailed(let program, let how, let log, let lines):
+            "the database's files were not upgraded, and the next start tries again: \(program) \(how), and its output is in \(log)"
+                + Self.logTailMessage(lines)
         case .snapshotFailed(let program, let how, let lines): "the snapshot failed: \(program) \(how)" + Self.logTailMessage(lines)
         case .snapshotUnusable(let why): "the snapshot can't be used: \(why)"
         case .system(let trying, let path, let code):
@@ -47,7 +57,7 @@ package enum MariaDBServerError: Error, Sendable, Equatable, CustomStringConvert
             return
                 "\(name) was not found in PATH, \(MariaDBPrograms.standardDirectoriesText); install it with: apt-get install mariadb-backup (Debian, Ubuntu)"
         }
-        if ["mariadb-dump", "mariadb"].contains(name) {
+        if ["mariadb-dump", "mariadb", "mariadb-check"].contains(name) {
             return
                 "\(name) was not found in PATH, \(MariaDBPrograms.standardDirectoriesText); install it with: apt-get install mariadb-client (Debian, Ubuntu)"
         }

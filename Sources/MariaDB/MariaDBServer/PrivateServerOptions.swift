@@ -11,6 +11,11 @@ package struct ServerSetting: Sendable, Equatable {
         self.value = value
     }
 
+    /// Besides the character set, a node's defaults that an application can notice.
+    package static let applicationDefaults: [ServerSetting] = [
+        ServerSetting(name: "default-storage-engine", value: "InnoDB"), ServerSetting(name: "max-allowed-packet", value: "64M"),
+    ]
+
     private static let valuelessOptions: Set<String> = ["ansi", "safe_mode", "skip_host_cache"]
     /// These options determine the format of the data files, so the files must be created with them.
     private static let fileFormatOptions: Set<String> = [
@@ -31,6 +36,15 @@ package struct ServerSetting: Sendable, Equatable {
     package static func isZoneName(_ zone: String) -> Bool { zone.first?.isLetter == true && zone.uppercased() != "SYSTEM" }
 
     var isSecret: Bool { isSecretOption(name, value: value) }
+
+    /// The setting in an option file.
+    package var optionFileLines: [String] {
+        let isZone: Bool = normalizedName == "default_time_zone"
+        return (isSecret || isZone ? ["--\(name)=\(value)"] : arguments).map { argument in
+            let parts: [Substring] = argument.dropFirst(2).split(separator: "=", maxSplits: 1, omittingEmptySubsequences: false)
+            return parts.count == 1 ? String(parts[0]) : "\(parts[0]) = \(Quoting.stringLiteral(String(parts[1]), in: "\""))"
+        }
+    }
 
     /// The setting on mariadbd's command line. `ServerProcess` passes a secret one in a file instead.
     var arguments: [String] {
@@ -78,6 +92,7 @@ package struct PrivateServerOptions: Sendable {
     package var installProgram: String?
     /// The operator's options. The options that the node depends on override them.
     package var operatorSettings: [ServerSetting] = []
+    /// The first one has all privileges.
     package var accounts: [ServerAccount] = []
     package var connectionsMax = defaultConnectionsMax
     static let defaultConnectionsMax: Int = 512

@@ -1,3 +1,5 @@
+package import ClusterModel
+
 /// A server that accepts connections.
 package struct RunningServer: Sendable, Equatable {
     /// The socket's path.
@@ -5,6 +7,8 @@ package struct RunningServer: Sendable, Equatable {
     package let pid: Int32
     /// The version from the handshake, such as `10.11.19-MariaDB-0+deb12u1-log`.
     package let version: String
+    /// Nil if the program does not tell its version.
+    package let files: SeriesRecord?
 }
 
 /// An unexpected exit of the server.
@@ -25,7 +29,11 @@ package enum ServerEvent: Sendable, Equatable {
     case creating
     /// A server that an earlier node process left running in this directory was stopped.
     case orphanStopped(pid: Int32)
+    /// The installed server is of this series.
+    case seriesFound(ServerSeries)
     case starting(pid: Int32)
+    /// The server runs on files of an older series, which are upgraded before `ready`.
+    case upgrading
     case ready(RunningServer)
     case exited(ServerExit)
     case failed(MariaDBServerError)

@@ -50,6 +50,12 @@ final class ServerLog {
         .map { String(decoding: $0.utf8.prefix(Self.lineBytesMax), as: UTF8.self) }
     }
 
+    /// Whether this run has written the text.
+    func contains(_ text: String) -> Bool {
+        // The pieces overlap, so that no line is missed at their boundaries.
+        stride(from: runStartOffset, to: sizeBytes, by: Self.readBytesMax / 2).contains { lines(from: $0).contains { $0.contains(text) } }
+    }
+
     /// The first error lines of this run.
     func errorLines() -> [String] {
         lines(from: runStartOffset).lazy.filter { $0.contains("ERROR") }.prefix(Self.lastLinesMax).map { ServerMessageRedactor.withoutValues($0) }

@@ -25,6 +25,7 @@ struct ServerPaths {
     let logFile: String
     /// The output of the programs that take and restore snapshots.
     let snapshotLogFile: String
+    let upgradeLogFile: String
     let snapshotLockFile: String
     let lockFile: String
     let accountScriptFile: String
@@ -53,6 +54,7 @@ struct ServerPaths {
         loadMarkerFile = directory + "/external.loading"
         originFile = directory + "/external.origin"
         snapshotLogFile = directory + "/snapshot.log"
+        upgradeLogFile = directory + "/upgrade.log"
         snapshotLockFile = directory + "/snapshot.lock"
         logFile = directory + "/mariadb.log"
         lockFile = directory + "/mariadb.lock"

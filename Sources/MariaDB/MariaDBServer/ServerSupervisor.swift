@@ -69,6 +69,9 @@ struct ServerSupervisor {
         try System.removeTree(paths.temporaryDirectory)
         try System.makeDirectory(paths.temporaryDirectory)
         guard try initializeFilesIfMissing(paths, log) else { return .stopped }
+        let record: SeriesRecord? = try prepareSeries(paths)
+        var options: PrivateServerOptions = options
+        options.operatorSettings = (record?.keptDefaults ?? []) + options.operatorSettings
         let arguments = try Arguments.forServer(options, paths)
         try System.writeOwnerOnlyFile(paths.accountScriptFile, AccountScript.text(for: options.accounts))
         if let encryption = options.tlsCredentials {
@@ -97,7 +100,15 @@ struct ServerSupervisor {
             return .exited(how: "\(child.reap())", lastLogLines: log.lastLines(), healthyMs: 0)
         case .ready(let version):
             for path in secrets { unlink(path) }
-            return try monitor(child, version, paths, log)
+            do throws(MariaDBServerError) {
+                if let line = log.initFileError() { throw .accountsRefused(line) }
+                if let record, record.pendingUpgrade != nil { try upgrade(record, paths, log) }
+            } catch {
+                child.terminate(graceMs: options.stopTimeoutMs)
+                guard stopRequest.isRequested else { throw error }
+                return .stopped
+            }
+            return monitor(child, RunningServer(socket: paths.socket, pid: child.pid, version: version, files: record), log)
         }
     }
 
@@ -113,18 +124,33 @@ struct ServerSupervisor {
         return try files.create(installer: installer, options.operatorSettings, log: log, stop: stopRequest)
     }
 
-    private mutating func monitor(
-        _ child: ChildProcess, _ version: String, _ paths: ServerPaths, _ log: ServerLog
-    ) throws(MariaDBServerError) -> RunEnd {
-        if let line = log.initFileError() {
-            child.terminate(graceMs: options.stopTimeoutMs)
-            throw .accountsRefused(line)
+    /// An option that the new series refuses must stop the start while the former series can still use the files.
+    private func prepareSeries(_ paths: ServerPaths) throws(MariaDBServerError) -> SeriesRecord? {
+        guard let installed = MariaDBPrograms(server: options.program).series() else { return nil }
+        onEvent(.seriesFound(installed))
+        if try SeriesRecord.series(of: paths.dataDirectory) ?? installed < installed {
+            let errors: [String] = try OptionCheck.evaluate(options.operatorSettings, program: options.program).errors
+            guard errors.isEmpty else { throw .startFailed(how: "refuses an option, so its files were not upgraded", lastLogLines: errors) }
         }
+        return try SeriesRecord.prepare(paths.dataDirectory, for: installed)
+    }
+
+    private func upgrade(_ record: SeriesRecord, _ paths: ServerPaths, _ log: ServerLog) throws(MariaDBServerError) {
+        guard let account = options.accounts.first else { return }
+        onEvent(.upgrading)
+        try SeriesUpgrade(
+            programs: MariaDBPrograms(server: options.program),
+            login: ServerLogin(.socket(paths.socket), user: account.name, password: account.password),
+            datadir: paths.dataDirectory, work: paths.temporaryDirectory, logPath: paths.upgradeLogFile, stop: stopRequest
+        ).run(record, serverLog: log)
+    }
+
+    private mutating func monitor(_ child: ChildProcess, _ server: RunningServer, _ log: ServerLog) -> RunEnd {
         restartPolicy.becameReady()
         // The rollback is done, so turn it off for restarts.
         // After a later crash, that recovery mode could find other transactions and refuse to start.
         options.rollsBackWaitingCommits = false
-        onEvent(.ready(RunningServer(socket: paths.socket, pid: child.pid, version: version)))
+        onEvent(.ready(server))
         let since = MonotonicClock.nowMs()
         while true {
             switch child.wait(stop: stopRequest, untilMs: .max) {

@@ -1,6 +1,7 @@
 import BackupRepository
 import BinlogFormat
 package import BlockingClient
+package import ClusterModel
 import Glibc
 package import MariaDBServer
 import StatementGate
@@ -49,8 +50,14 @@ package struct AdoptedFiles {
     }
 
     /// The upgrade needs a server of its own, because it ends with FLUSH PRIVILEGES, which turns passwords on.
-    package func upgrade() throws(OperationFailure) {
-        try withServer { server throws(OperationFailure) in try run(programs.upgrade, ["--force", "--skip-write-binlog", "--silent"], on: server) }
+    package func upgrade(to series: ServerSeries) throws(OperationFailure) {
+        try OperationFailure.catching { () throws(MariaDBServerError) in _ = try SeriesRecord.prepare(datadir, for: series) }
+        try withServer { server throws(OperationFailure) in
+            try OperationFailure.catching { () throws(MariaDBServerError) in
+                try server.upgradeFiles(user: "root", password: "", logPath: savedDirectory + ".upgrade.log", isForced: true)
+            }
+        }
+        FileIO.removeIfPresent(savedDirectory + ".upgrade.log")
     }
 
     /// Saves the tables that a node changes, and removes the replication position.

@@ -106,10 +106,10 @@ final class ArchiveReplay {
 
     private func changeEnvironment(to id: String) throws(OperationFailure) {
         var next: ServerEnvironment = try plan.history.environment(id)
-        let running: String = ServerEnvironment.series(ofVersion: try server.connect().version)
-        guard next.series == environment.series || next.series == running else {
+        let running: ServerSeries? = ServerSeries(version: try server.connect().version)
+        if let needed = next.series, let running, needed > running {
             throw OperationFailure(
-                "the transactions after \(reached) come from MariaDB \(next.series ?? "-"); restore from a later base backup, or --to-gtid \(reached)"
+                "the transactions after \(reached) come from MariaDB \(needed); restore from a later base backup, or --to-gtid \(reached)"
             )
         }
         // The log itself says where global variables change.

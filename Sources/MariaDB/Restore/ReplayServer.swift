@@ -45,6 +45,9 @@ struct ReplayServer {
                 "MariaDB does not start on the restored files: \(error)"
                     + (secrets.isEmpty ? "" : "; if it needs \(secrets), give that in DDBNODE_DATABASE_OPTIONS"))
         }
+        try OperationFailure.catching { [server, password] () throws(MariaDBServerError) in
+            try server.upgradeFiles(user: Self.user, password: password, logPath: work + "/upgrade.log")
+        }
         try configure(try connect())
     }
 

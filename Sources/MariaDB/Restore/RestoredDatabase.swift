@@ -74,13 +74,13 @@ package final class RestoredDatabase {
     /// Shuts the server down cleanly, which makes its files durable.
     func stop() throws(OperationFailure) { try server.take()?.stop() }
 
-    /// Another series has other defaults, so the same DDL would give other tables.
+    /// A newer server upgrades the files, and replays the log as an upgraded slave does.
     private static func requireSeries(of base: History.Base, _ programs: MariaDBPrograms) throws(OperationFailure) {
-        guard let needed = base.filesSeries, let installed = programs.serverVersion().map(ServerEnvironment.series), needed != installed else {
+        guard let needed = base.filesSeries.flatMap({ ServerSeries(version: $0) }), let installed = programs.series(), needed > installed else {
             return
         }
         throw OperationFailure(
-            "the backup needs MariaDB \(needed), and this machine has \(installed); install that series, or name its mariadbd in DDBNODE_DATABASE_PROGRAM"
+            "the backup needs MariaDB \(needed) or later, and this machine has \(installed); install that series, or name its mariadbd in DDBNODE_DATABASE_PROGRAM"
         )
     }
 

@@ -23,7 +23,7 @@ extension ServerEnvironment {
     /// Describes a node's own server.
     package init(of database: BlockingConnection, _ settings: NodeSettings) throws(OperationFailure) {
         self.init(options: Dictionary(settings.database.options.map { ($0.name, $0.value) }) { $1 })
-        series = Self.series(ofVersion: database.version)
+        series = ServerSeries(version: database.version)
         timeZone = Self.systemTimeZone
         plugins = try database.pluginLibraries()
         globals = try database.replaySettings()

@@ -3,6 +3,7 @@ package import Consensus
 package import DataDirectory
 import Digests
 package import EventLoop
+import JSONCoding
 package import LocalDatabase
 package import MariaDBConnector
 package import NodeConfig
@@ -37,6 +38,7 @@ package import Telemetry
     package private(set) var configurationFingerprint: String = ""
     /// Whether this process has compared its configuration with a master's, or has tried to.
     package var hasComparedConfiguration: Bool = false
+    package var upgradeRecord: UpgradeRecord { clusterConfiguration[UpgradeRecord.key].flatMap { JSON.decode($0.utf8) } ?? UpgradeRecord() }
     /// On a master: whether a quorum of the voters stores the cluster's configuration.
     package var isConfigurationOnQuorum: @LoopActor () -> Bool = { true }
     package private(set) var sites: SiteMap = SiteMap()

@@ -52,6 +52,7 @@ import TableChecksums
     private lazy var leaderSearch: LeaderSearch = LeaderSearch(self, members)
     private lazy var gateways: GatewayService = GatewayService(self, database) { [unowned self] in reporter.isFirstStartPending }
     private lazy var unhealthyHandover: UnhealthyMasterHandover = UnhealthyMasterHandover(self, changes)
+    private(set) lazy var seriesHandover: OlderSeriesHandover = OlderSeriesHandover(self, changes)
     private lazy var siteHandover: PreferredSiteHandover = PreferredSiteHandover(self, changes)
     private(set) lazy var configuration: ConfigurationKeeper = ConfigurationKeeper(context, startConfiguration) { [unowned self] in apply($0) }
     private lazy var configurationFollower: ConfigurationFollower = ConfigurationFollower(self)
@@ -67,7 +68,8 @@ import TableChecksums
             database.importPhaseChanged()
         })
     private(set) lazy var backup: BackupService = BackupService(context, delegate: self)
-    private(set) lazy var reporter: NodeReporter = NodeReporter(self, database, members, changes.failoverPause, leaderSearch, gateways)
+    private(set) lazy var reporter: NodeReporter = NodeReporter(
+        self, database, members, changes.failoverPause, leaderSearch, gateways, seriesHandover)
     private(set) lazy var peers: PeerService = PeerService(self, members, admin, gateways)
     private(set) lazy var peerQueries: PeerQueries = PeerQueries(context, clients) { [unowned self] in elections.address(of: $0) }
     private(set) lazy var clientAccess: ClientAccess = ClientAccess(context, on: threads, host: self, admin: admin) { [unowned self] in
@@ -147,6 +149,7 @@ import TableChecksums
             copyGuard.tick()
             configuration.tick()
             siteHandover.tick()
+            seriesHandover.tick()
             addressBook.tick(hosts: hostsInUse)
             context.warnIfCertificateExpires()
             context.log.flushSuppressedLines()
@@ -279,7 +282,10 @@ extension Node: BackupDelegate {
     }
     var logHistory: LogHistory? { roles.current.logHistory }
     var inheritedLogEnd: Position? { roles.current.master?.inheritedLogEnd }
-    var nodeStatuses: [NodeStatus] { roles.nodes() }
+    var nodeStatuses: [NodeStatus] {
+        let profiles: [NodeID: NodeProfile] = roles.current.master?.slaves.profiles ?? [:]
+        return roles.nodes().filter { profiles[$0.id]?.series ?? context.database.series == context.database.series }
+    }
     var liveMaster: NodeID? { roles.liveMaster }
 
     func send(_ request: BackupRequest, to node: NodeID, done: @escaping @LoopActor @Sendable (AdminReply?) -> Void) {

@@ -42,13 +42,15 @@ import Telemetry
     private let leaderSearch: LeaderSearch
     private let gateways: GatewayService
     private let context: NodeContext
+    private let seriesHandover: OlderSeriesHandover
     private let startedMs = EventLoop.nowMs()
     private let startedAtUnixMs: Int = Int(WallClock.unixTimeMs())
 
     init(
         _ node: any NodeServices, _ supervisor: DatabaseSupervisor, _ membership: MembershipKeeper, _ failoverPause: FailoverPause,
-        _ leaderSearch: LeaderSearch, _ gateways: GatewayService
+        _ leaderSearch: LeaderSearch, _ gateways: GatewayService, _ seriesHandover: OlderSeriesHandover
     ) {
+        self.seriesHandover = seriesHandover
         self.node = node
         self.supervisor = supervisor
         self.membership = membership
@@ -199,7 +201,7 @@ import Telemetry
         let masterSearch: String? = node.splitResponder.droppedWitnessProblem ?? node.splitResponder.healthProblem ?? leaderSearch.healthProblem
         let cluster: [String?] = [
             membership.duplicateClusterProblem, node.copyGuard.healthProblem, node.configuration.secretProblem, clients.sharedState.shortageMessage,
-            node.splitClaimant.healthProblem, masterSearch,
+            node.splitClaimant.healthProblem, masterSearch, seriesHandover.healthProblem,
         ]
         let services: [String?] = [
             node.verifier.differencesMessage, context.certificateProblem, AuditLog.shared.writeFailure, AuditLog.slowQueryLog.writeFailure,

@@ -1,3 +1,4 @@
+import ClusterModel
 import JSONCoding
 
 /// The rules for which keys and values a cluster's configuration may give to its nodes.
@@ -83,7 +84,7 @@ package enum ClusterKeys {
 
     /// Whether a change of the key can alter the settings of a node.
     package static func affectsSettings(_ key: String, of node: String) -> Bool {
-        !key.hasPrefix(NodeEntry.prefix) || key == NodeEntry.votes.key(of: node)
+        key != UpgradeRecord.key && !key.hasPrefix(NodeEntry.prefix) || key == NodeEntry.votes.key(of: node)
     }
 
     package static func unknownKeyMessage(_ key: String) -> String? {

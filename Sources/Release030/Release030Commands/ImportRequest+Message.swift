@@ -19,6 +19,7 @@ extension ImportRequest {
             self = .recopy(QualifiedName(database: database, table: table))
         case .cutover:
             self = .cutover(CutoverOptions(reverse: fields["reverse"] == "true", accepted: accepted, waitsForReadOnly: fields["wait"] == "true"))
+        case .allow: return nil
         case .abort: self = .abort
         case .revert: self = .revert
         case .finish: self = .finish(force: fields["force"] == "true")
@@ -41,7 +42,7 @@ extension ImportRequest {
                 "reverse": "\(options.reverse)", "accepted": encoded(options.accepted), "wait": options.waitsForReadOnly ? "true" : nil,
             ])
         case .finish(let force): return CommandMessage.encode(fields: ["force": "\(force)"])
-        case .status, .abort, .revert: return ""
+        case .status, .abort, .revert, .allow: return ""
         }
     }
 }

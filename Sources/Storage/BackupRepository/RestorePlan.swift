@@ -51,9 +51,18 @@ package struct RestorePlan: Sendable {
             do throws(OperationFailure) {
                 try self.init(among: [current], request)
                 return
-            } catch { guard isTime, request.history == nil else { throw error } }
+            } catch {
+                guard request.history == nil else { throw error }
+                guard isTime else { throw Self.hint(atOtherHistories: request, beside: current).map(error.adding) ?? error }
+            }
         }
         try self.init(among: try History.all(in: current.repository, only: request.history), request)
+    }
+
+    private static func hint(atOtherHistories request: Request, beside current: History) -> String? {
+        let others: [History] = ((try? History.all(in: current.repository, only: nil)) ?? []).filter { $0.id != current.id }
+        let options: [String] = others.filter { (try? RestorePlan(among: [$0], request)) != nil }.map { "--history \($0.id)" }
+        return options.isEmpty ? nil : "if you mean that GTID in an earlier history, add \(options.joined(separator: " or "))"
     }
 
     private init(among histories: [History], _ request: Request) throws(OperationFailure) {

@@ -1,4 +1,4 @@
-import ClusterModel
+package import ClusterModel
 import Digests
 
 /// Everything besides the data on which the replay of transactions depends, and the settings that a restored cluster
@@ -18,8 +18,7 @@ package struct ServerEnvironment: Equatable, Sendable {
     package private(set) var options: [String: String]
     /// The names of the options whose values are left out.
     package private(set) var secretOptionNames: [String]
-    /// The series of MariaDB, such as `10.11`.
-    package var series: String?
+    package var series: ServerSeries?
     package var timeZone: TimeZone?
     /// The libraries of the loaded plugins, in order.
     package var plugins: [String] = []
@@ -38,7 +37,7 @@ package struct ServerEnvironment: Equatable, Sendable {
         func list(_ name: String) -> [String] { (fields[name] ?? "").split(separator: ",").map(String.init) }
         options = Fields.group("--", in: fields)
         secretOptionNames = list("secret_options")
-        series = fields["series"]
+        series = fields["series"].flatMap { ServerSeries(version: $0) }
         timeZone = fields["zone_rules"].flatMap { Digests.decodedBase64($0) }.map { .rules($0) } ?? fields["zone"].map { .variable($0) }
         plugins = list("plugins")
         globals = Fields.group("global.", in: fields)
@@ -51,7 +50,7 @@ package struct ServerEnvironment: Equatable, Sendable {
         fields.merge(Fields.prefixed("global.", globals)) { $1 }
         fields.merge(Fields.prefixed("node.", nodeSettings)) { $1 }
         fields["secret_options"] = secretOptionNames.joined(separator: ",")
-        fields["series"] = series
+        fields["series"] = series?.description
         fields["plugins"] = plugins.joined(separator: ",")
         fields["cluster"] = clusterName
         switch timeZone {
@@ -79,6 +78,4 @@ package struct ServerEnvironment: Equatable, Sendable {
         return part
     }
 
-    /// Returns `10.11` for `10.11.19-MariaDB`.
-    package static func series(ofVersion version: some StringProtocol) -> String { version.split(separator: ".").prefix(2).joined(separator: ".") }
 }

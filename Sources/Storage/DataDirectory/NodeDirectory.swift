@@ -10,7 +10,7 @@ package import SystemIO
 @LoopActor package final class NodeDirectory {
     /// The reason the data directory cannot be used.
     package enum Problem: Error, CustomStringConvertible {
-        case inUse(String)
+        case inUse(String), exported(String)
         case settingMismatch(path: String, what: String, is: String, wanted: String)
         case unreadable(String, String)
         case system(SystemError)
@@ -18,6 +18,7 @@ package import SystemIO
         package var description: String {
             switch self {
             case .inUse(let path): "the data directory \(path) is used by another running ddbnode; stop it, or choose another with --data"
+            case .exported(let path): "ddbnode export has given the database of \(path) to a stock server; a new node needs an empty data directory"
             case .settingMismatch(let path, let what, let found, let wanted):
                 "the data directory \(path) belongs to a node whose \(what) is \(found), not \(wanted); start it with that value, "
                     + "or choose another with --data"
@@ -37,7 +38,7 @@ package import SystemIO
         /// Whether the cause is the command line or the configuration rather than the machine.
         package var isUsageError: Bool {
             switch self {
-            case .settingMismatch, .inUse: true
+            case .settingMismatch, .inUse, .exported: true
             case .unreadable, .system: false
             }
         }
@@ -57,12 +58,16 @@ package import SystemIO
     /// The first master's ID defaults to 1.
     private static func defaultID(_ role: NodeKind) -> NodeID? { role == .master ? NodeID(rawValue: 1) : nil }
 
+    /// The file with which `ddbnode export` keeps a node from starting again.
+    package nonisolated static let exportMarker: String = "exported"
+
     private nonisolated static func statePath(_ path: String) -> String { path + "/node.state" }
 
     /// Opens or creates the directory, and locks it until the process exits.
     package static func open(_ path: String, role: NodeKind, id: NodeID?, cluster: String) throws(Problem) -> NodeDirectory {
         let path = try createAndResolve(path)
         let lock = try acquireLock(path)
+        guard !FileIO.exists(path + "/" + exportMarker) else { throw .exported(path) }
         guard let (state, isChecked) = try readStoredState(in: path) else {
             let uuid: String
             do { uuid = try Digests.randomHex(16) } catch { throw .system(SystemError("getrandom", EIO)) }
@@ -125,7 +130,7 @@ package import SystemIO
     }
 
     /// Returns a descriptor that holds the directory's lock until it is closed.
-    package static func acquireLock(_ path: String) throws(Problem) -> Int32 {
+    package nonisolated static func acquireLock(_ path: String) throws(Problem) -> Int32 {
         let file = path + "/node.lock"
         let descriptor = Glibc.open(file, O_RDWR | O_CREAT | O_CLOEXEC, 0o600)
         guard descriptor >= 0 else { throw .system(SystemError("open \(file)")) }
@@ -141,7 +146,7 @@ package import SystemIO
         throw .system(SystemError("flock \(file)", code))
     }
 
-    private static func pauseForLock() {
+    private nonisolated static func pauseForLock() {
         var pause = timespec(tv_sec: 0, tv_nsec: 10_000_000)
         nanosleep(&pause, nil)
     }

@@ -22,6 +22,8 @@ package struct RestoredTable: Equatable, Codable, Sendable {
     package let rowCount: Int
     package let position: String
     package let time: String
+    /// The objects that came back with the rows, and a sentence for each that did not.
+    package var objects: [String] = [], omissions: [String] = []
 
     package init(rowCount: Int, position: String, time: String) {
         self.rowCount = rowCount

@@ -68,6 +68,7 @@ package struct QualifiedName: Hashable, Codable, Sendable, CustomStringConvertib
 }
 
 package struct TableRestoreRequest: Equatable, Codable, Sendable {
+    /// An empty name of a table stands for the whole database.
     package let table: QualifiedName
     package let copy: QualifiedName
     /// Nil if the request names no valid moment.
@@ -75,6 +76,7 @@ package struct TableRestoreRequest: Equatable, Codable, Sendable {
     package let history: String?
     /// The transactions that the replay leaves out.
     package let skipped: [GTID]
+    package var keepsForeignKeys: Bool = false, keepsTriggers: Bool = false
 
     package init(table: QualifiedName, copy: QualifiedName, target: RestoreTarget?, history: String?, skipped: [GTID] = []) {
         self.skipped = skipped

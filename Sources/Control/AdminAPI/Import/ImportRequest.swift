@@ -2,7 +2,7 @@ package import ClusterModel
 
 /// The name of an import request.
 package enum ImportAction: String, Sendable {
-    case check, start, status, verify, recopy, cutover, abort, revert, finish
+    case check, start, status, verify, recopy, cutover, abort, revert, finish, allow
 }
 
 /// The server to import, with its credentials.
@@ -56,6 +56,8 @@ package enum ImportRequest: Equatable, Codable, Sendable {
     case abort
     case revert
     case finish(force: Bool)
+    /// Serves `ddbnode gateway allow`, with or without an import.
+    case allow(accounts: [String], addresses: [String])
 
     package var action: ImportAction {
         switch self {
@@ -68,6 +70,7 @@ package enum ImportRequest: Equatable, Codable, Sendable {
         case .abort: .abort
         case .revert: .revert
         case .finish: .finish
+        case .allow: .allow
         }
     }
 

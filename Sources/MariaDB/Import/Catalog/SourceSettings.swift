@@ -11,7 +11,8 @@ struct SourceSettings {
     static let copiedVariables: [String] = [
         "sql_mode", "time_zone", "character_set_server", "collation_server", "tx_isolation", "lc_time_names", "group_concat_max_len",
         "explicit_defaults_for_timestamp", "innodb_lock_wait_timeout", "lock_wait_timeout", "max_sp_recursion_depth", "max_heap_table_size",
-        "tmp_table_size", "sort_buffer_size", "join_buffer_size", "long_query_time",
+        "tmp_table_size", "sort_buffer_size", "join_buffer_size", "long_query_time", "innodb_snapshot_isolation", "character_set_collations",
+        "histogram_type",
     ]
     /// A node has its own limits in place of these variables.
     static let nodeLimits: [String: String] = [
@@ -49,6 +50,11 @@ struct SourceSettings {
         values["tx_isolation"] = values["tx_isolation"] ?? values["transaction_isolation"]
         for name in ["character_set_server", "collation_server"] { values[name] = values[name].map(Conversion.collation) }
         if values["time_zone"] == "SYSTEM" { names.insert("system_time_zone") }
+        // A source without these variables behaves as their former values say.
+        let origin: ServerSeries? = source.isMariaDB ? ServerSeries(version: source.version) : ServerSeries.tested.first
+        for kept in origin.flatMap({ ServerSeries(version: target.version)?.changedDefaults(since: $0) }) ?? [] where values[kept.variable] == nil {
+            if source.isMariaDB || kept.variable == "innodb_snapshot_isolation" { values[kept.variable] = kept.formerValue }
+        }
         guard source.isMariaDB else { return }
         names.formUnion(["innodb_autoinc_lock_mode", "completion_type"])
         let ofSessions: String = Self.chosenVariablesSQL + " AND VARIABLE_SCOPE = 'SESSION'"

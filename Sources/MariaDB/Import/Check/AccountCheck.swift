@@ -29,6 +29,15 @@ struct AccountCheck {
         for warning in LocalLogins.warnings(for: accounts.map { ($0.user, $0.host) }) {
             findings.add(.warning, "account", warning.message, warning.fix)
         }
+        for account in accounts where !account.isRole && GatewayLogins.isLocal(account.host) {
+            let hasOthers: Bool = accounts.contains { $0.user == account.user && !$0.isRole && !GatewayLogins.isLocal($0.host) }
+            findings.add(
+                .warning, "local-account",
+                "The account \(account.plainName) matches no login through a gateway, for which the master takes the gateway's address."
+                    + (hasOthers ? " Another account of that user may match in its place, with its own password and privileges." : ""),
+                "If an application uses it, run this after ddbnode import start: ddbnode gateway allow \(account.plainName)",
+                naming: account.plainName + ":gateway")
+        }
         findings.add(try Account.unlistedGrants(on: source))
         try checkDefiners()
         if source.isMariaDB {

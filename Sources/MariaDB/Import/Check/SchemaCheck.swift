@@ -224,7 +224,7 @@ struct SchemaCheck {
         try target.run("SET SESSION sql_mode=''")
         if refusal == nil, var table = definition.table {
             table.removeForeignKeys()
-            table.removeDefaultsFromSequences()
+            _ = table.moveSequences(of: "", to: nil)
             table.items.removeAll { $0.has("fulltext key") }
             table.partitions = []
             do throws(OperationFailure) {

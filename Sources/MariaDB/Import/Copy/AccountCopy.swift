@@ -13,10 +13,13 @@ struct AccountCopy {
     /// Returns a note for everything that the cluster refuses. The comparison reports that as a difference.
     func run(from source: BlockingConnection) throws(OperationFailure) -> [String] {
         let existing: Set<String> = Set(record.list(.existing))
-        func imported(_ all: [Account]) -> [Account] { all.filter { $0.isPublic || !existing.contains(ImportedObjects.key(of: $0)) } }
+        func imported(_ all: [Account]) throws(OperationFailure) -> [Account] {
+            let own: Set<String> = existing.union(try GatewayAccountList.copies(on: record.connection).map(ImportedObjects.key))
+            return all.filter { $0.isPublic || !own.contains(ImportedObjects.key(of: $0)) }
+        }
         func byName(_ all: [Account]) -> [String: Account] { Dictionary(all.map { ($0.quotedName, $0) }) { first, _ in first } }
-        let wanted: [Account] = imported(try Account.converted(from: source))
-        var present: [String: Account] = byName(imported(try Account.all(on: record.connection)))
+        let wanted: [Account] = try imported(Account.converted(from: source))
+        var present: [String: Account] = byName(try imported(Account.all(on: record.connection)))
         guard !Catalog(wanted).differences(from: Catalog(Array(present.values))).isEmpty else { return [] }
         let target: BlockingConnection = try cluster.connectForAccounts(creatingOn: record.connection)
         var notes: [String] = []
@@ -31,7 +34,7 @@ struct AccountCopy {
             else { continue }
             notes.append("The account \(account.quotedName) was left out: the cluster refuses it with error \(refusal.number).")
         }
-        present = byName(imported(try Account.all(on: record.connection)))
+        present = byName(try imported(Account.all(on: record.connection)))
         let grants: [String: [Grant]] = byName(wanted).mapValues(\.grants)
         for (name, account) in present {
             for grant in account.grants where grants[name]?.contains(grant) != true {
@@ -68,7 +71,7 @@ struct AccountCopy {
     }
 
     /// Runs statements up to the first that fails.
-    private static func refusal(of statements: [String], on target: BlockingConnection) throws(OperationFailure) -> OperationFailure? {
+    static func refusal(of statements: [String], on target: BlockingConnection) throws(OperationFailure) -> OperationFailure? {
         do throws(OperationFailure) { for sql in statements { try target.run(sql) } } catch {
             if error.isTransient { throw error }
             return error

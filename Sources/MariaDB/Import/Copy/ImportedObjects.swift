@@ -25,6 +25,7 @@ enum ImportedObjects {
         where !existing.contains(key(of: account)) && !account.isPublic && (!account.isReserved || account.user == TargetCluster.accountsUser) {
             try target.run(account.dropSQL)
         }
+        try GatewayAccountList.empty(on: target)
         for grant in try publicGrants(on: target) where !existing.contains(key(ofPublic: grant)) {
             for sql in grant.revokeSQL(from: "PUBLIC") { try target.run(sql) }
         }

@@ -184,8 +184,10 @@ final class Comparison {
             follower?.changes.hasAccounts = false
             let wanted: [Account] = try Account.converted(from: source)
             let names: Set<String> = Set(wanted.map(\.quotedName))
-            let present: [Account] = try Account.all(on: record.connection).filter {
-                names.contains($0.quotedName) || !existing.contains(ImportedObjects.key(of: $0))
+            let all: [Account] = try Account.all(on: record.connection)
+            let own: Set<String> = existing.union(try GatewayAccountList.copies(on: record.connection).map(ImportedObjects.key))
+            let present: [Account] = all.filter {
+                names.contains($0.quotedName) || !own.contains(ImportedObjects.key(of: $0))
             }
             let found: [ImportDifference] = Catalog(wanted).differences(from: Catalog(present))
             accountDifferences = found + (try wanted.flatMap(\.losses) + Account.unlistedGrants(on: source)).map(\.difference)

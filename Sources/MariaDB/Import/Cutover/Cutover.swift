@@ -120,6 +120,7 @@ struct Cutover {
         }
         try comparison.requireEquality()
         try replication?.start()
+        _ = try GatewayAccounts(cluster: cluster, connection: record.connection, isImporting: true).renew()
         return last
     }
 

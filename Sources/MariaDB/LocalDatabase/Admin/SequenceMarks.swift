@@ -67,7 +67,7 @@ package enum SequenceMarks {
     private static func literals(_ name: ObjectName) -> String { "\(Quoting.stringLiteral(name.database)), \(Quoting.stringLiteral(name.name))" }
 
     /// The server ignores a mark that the sequence has passed.
-    static func advanceSQL(_ sequence: ObjectName, to mark: SequenceMark) -> String {
+    package static func advanceSQL(_ sequence: ObjectName, to mark: SequenceMark) -> String {
         "DO SETVAL(\(sequence.quoted), \(mark.value), 0, \(mark.round))"
     }
 }

@@ -1,4 +1,4 @@
-import ClusterModel
+package import ClusterModel
 import Dispatch
 import EventLoop
 import MariaDBConnector
@@ -32,6 +32,12 @@ package struct DatabaseSurvey: Sendable {
         "SHOW GLOBAL VARIABLES WHERE Variable_name IN (\(variableNames.map { "'\($0)'" }.joined(separator: ",")))",
         "SELECT PLUGIN_NAME, PLUGIN_LIBRARY FROM information_schema.PLUGINS WHERE PLUGIN_STATUS = 'ACTIVE' AND PLUGIN_LIBRARY IS NOT NULL",
     ]
+    /// The accounts of the users that have a local one with which a client can log in.
+    private static let localUsersSQL: String = """
+        SELECT User, Host FROM mysql.global_priv WHERE Host <> '' AND User IN (SELECT User FROM mysql.global_priv \
+        WHERE (Host IN ('localhost', '::1') OR Host LIKE '127.%') AND User NOT IN ('', 'root', 'mysql') AND User NOT LIKE 'ddbnode\\_%' \
+        AND User <> 'import_accounts' AND JSON_VALUE(Priv, '$.plugin') <> 'unix_socket' AND NOT IFNULL(JSON_VALUE(Priv, '$.account_locked'), 0)) LIMIT 2000
+        """
     /// The statistics count pages, so they give no size if a table has smaller ones.
     private static let statisticsSQL: String = """
         SELECT database_name, table_name, (clustered_index_size + sum_of_other_index_sizes) * @@innodb_page_size FROM mysql.innodb_table_stats \
@@ -136,5 +142,10 @@ package struct DatabaseSurvey: Sendable {
                 }
             }
         }
+    }
+
+    /// An external database may hide its accounts, and then the list is empty.
+    @LoopActor package static func listLocalUsers(_ database: LocalDatabase, done: @escaping @LoopActor ([GatewayLogins.Account]) -> Void) {
+        database.control.query(localUsersSQL) { result in done(((try? result.get().rows) ?? []).map { ($0[0] ?? "", $0[1] ?? "") }) }
     }
 }

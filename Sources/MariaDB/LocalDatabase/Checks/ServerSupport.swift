@@ -1,7 +1,7 @@
+import ClusterModel
+
 /// Decides from a server's version and read-only settings whether the node supports it.
 package struct ServerSupport {
-    /// The series that the test suite runs on.
-    static let testedSeries: [String] = ["10.11", "11.8"]
     /// These settings determine the format of the data files. A physical snapshot from a node with other values would not work.
     private static let fileLayoutVariables = ["innodb_page_size", "innodb_data_file_path"]
     private static let otherCheckedVariables = ["version", "lower_case_table_names", "sql_mode", "binlog_storage_engine", "innodb_log_archive"]
@@ -17,15 +17,16 @@ package struct ServerSupport {
     }
 
     private var version: String { variables["version"] ?? "" }
-    private var majorMinorVersion: [Int] { version.split(separator: ".").prefix(2).compactMap { Int($0) } }
+    private var series: ServerSeries { ServerSeries(version: version) ?? ServerSeries(0, 0) }
+    private var testedSeries: [String] { ServerSeries.tested.map(\.description) }
 
     /// From MariaDB 11.0 on, SUPER no longer includes the finer administration privileges.
-    var superIncludesAdministration: Bool { majorMinorVersion.lexicographicallyPrecedes([11]) }
+    var superIncludesAdministration: Bool { series < ServerSeries(11, 0) }
 
     package var unsupportedReason: String? {
-        let supported = "use MariaDB \(Self.testedSeries.joined(separator: " or "))"
+        let supported = "use MariaDB \(testedSeries.joined(separator: " or "))"
         guard version.contains("MariaDB") else { return "the database is not MariaDB (its version is \(version)); \(supported)" }
-        if majorMinorVersion.lexicographicallyPrecedes([10, 11]) {
+        if series < ServerSeries(10, 11) {
             return "MariaDB \(version) is too old: the node needs grants to PUBLIC; \(supported)"
         }
         if let engine = variables["binlog_storage_engine"], !engine.isEmpty {
@@ -36,9 +37,8 @@ package struct ServerSupport {
     }
 
     package var untestedVersionWarning: String? {
-        let series = majorMinorVersion.map(String.init).joined(separator: ".")
-        guard !Self.testedSeries.contains(series) else { return nil }
-        return "ddbnode is not tested with MariaDB \(series); the tested series are \(Self.testedSeries.joined(separator: " and "))"
+        guard !ServerSeries.tested.contains(series) else { return nil }
+        return "ddbnode is not tested with MariaDB \(series); the tested series are \(testedSeries.joined(separator: " and "))"
     }
 
     /// The settings that must be equal on all nodes. An external server receives only logical snapshots, so its file layout may differ.

@@ -1,3 +1,4 @@
+package import ClusterModel
 import SystemIO
 
 /// Finds MariaDB's programs.
@@ -24,7 +25,9 @@ package struct MariaDBPrograms: Sendable {
     func mbstream() throws(MariaDBServerError) -> String { try tool("mbstream") }
     package func dump() throws(MariaDBServerError) -> String { try tool("mariadb-dump", "mysqldump") }
     func client() throws(MariaDBServerError) -> String { try tool("mariadb", "mysql") }
-    package func upgrade() throws(MariaDBServerError) -> String { try tool("mariadb-upgrade") }
+    func check() throws(MariaDBServerError) -> String { try tool("mariadb-check") }
+
+    func upgrade() throws(MariaDBServerError) -> String { try tool("mariadb-upgrade") }
 
     /// Returns the server's version, such as `10.11.19-MariaDB-0+deb12u1`, or nil if it does not run.
     package func serverVersion() -> String? {
@@ -32,6 +35,8 @@ package struct MariaDBPrograms: Sendable {
         let output: ProcessCommand.Output = ProcessCommand(program, ["--no-defaults", "--version"]).run()
         return output.code == 0 ? output.text.split(separator: " ").first { $0.contains("-MariaDB") }.map(String.init) : nil
     }
+
+    package func series() -> ServerSeries? { serverVersion().flatMap { ServerSeries(version: $0) } }
 
     /// A tool must have its server's version, so the one that is installed with a configured server comes first.
     private func tool(_ names: String...) throws(MariaDBServerError) -> String {

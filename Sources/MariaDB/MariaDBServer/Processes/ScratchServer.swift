@@ -12,6 +12,8 @@ package final class ScratchServer {
     /// Private directories. A server that starts deletes all temporary tables in its `tmpdir`, also those of other servers.
     private let directory: String, socketDirectory: String
     private let process: ServerProcess
+    private let programs: MariaDBPrograms
+    private let datadir: String
 
     package var socket: String { socketDirectory + "/socket" }
     package var logPath: String { directory + "/log" }
@@ -26,6 +28,8 @@ package final class ScratchServer {
     package init(
         _ programs: MariaDBPrograms, datadir: String, work: String, settings: [ServerSetting], options: [String], variables: [String: String?] = [:]
     ) throws(MariaDBServerError) {
+        let settings: [ServerSetting] = (try SeriesRecord.read(in: datadir)?.keptDefaults ?? []) + settings
+        (self.programs, self.datadir) = (programs, datadir)
         let directory: String = try Self.createDirectory(in: work)
         let hasRoomForSocket: Bool = work.utf8.count + Self.socketSuffixBytes <= ServerPaths.socketPathBytesMax
         let socketDirectory: String = hasRoomForSocket ? directory : try Self.createDirectory(in: "/tmp")
@@ -61,6 +65,16 @@ package final class ScratchServer {
         try System.attempt("create a directory in", parent) { () throws(SystemError) in
             try FileTree.createTemporary(prefix: "ddbnode-scratch", in: parent)
         }
+    }
+
+    /// Does the work that the files' `SeriesRecord` has pending, or at least that of mariadb-upgrade if `isForced`.
+    package func upgradeFiles(user: String, password: String, logPath: String, isForced: Bool = false) throws(MariaDBServerError) {
+        guard let record = try SeriesRecord.read(in: datadir), record.pendingUpgrade != nil || isForced else { return }
+        try SeriesUpgrade(
+            programs: programs, login: ServerLogin(.socket(socket), user: user, password: password), datadir: datadir, work: directory,
+            logPath: logPath
+        )
+        .run(record, serverLog: process.log)
     }
 
     /// Shuts the server down cleanly, which makes its files durable.

@@ -18,6 +18,7 @@ package final class BackupUnpacker: @unchecked Sendable {
     private let directory: String
     private let logPath: String
     private let backupProgram: String
+    private let programs: MariaDBPrograms
     private let stop: StopRequest
     private let log: ServerLog
     private let stream: PipeEnd
@@ -36,6 +37,7 @@ package final class BackupUnpacker: @unchecked Sendable {
         let command: ProcessCommand = ProcessCommand(try programs.mbstream(), ["-x", "-C", directory], in: directory)
         self.directory = directory
         self.logPath = logPath
+        self.programs = programs
         self.stop = stop
         backupProgram = try programs.backup()
         log = try ServerLog(replacing: logPath)
@@ -93,9 +95,17 @@ package final class BackupUnpacker: @unchecked Sendable {
         try System.writeOwnerOnlyFile(path, text)
     }
 
-    /// Runs crash recovery on the files.
+    /// Returns the series of the server that was copied.
+    private static func series(inInfo info: [UInt8]) -> ServerSeries? {
+        String(decoding: info, as: UTF8.self).matches(of: /\nserver_version = (\d+\.\d+)/).last.flatMap { ServerSeries(version: $0.1) }
+    }
+
+    /// Runs crash recovery on the files. It throws if they are of a newer series than the installed one.
     @discardableResult package func prepare() throws(MariaDBServerError) -> Bool {
         let log: ServerLog = try ServerLog(replacing: logPath)
+        let info: [UInt8] =
+            ["mariadb_backup_info", "xtrabackup_info"].compactMap { System.read(directory + "/" + $0, bytesMax: 1 << 20) }.first ?? []
+        if let installed = programs.series() { try SeriesRecord.prepare(directory, for: installed, lastRun: Self.series(inInfo: info)) }
         try quoteStoredOptions()
         // The backup's own option file specifies the page size and the layout of the system tablespace.
         let arguments: [String] = [

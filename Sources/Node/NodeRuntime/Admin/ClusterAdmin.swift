@@ -8,6 +8,7 @@ import ConsistencyCheck
 import DataDirectory
 import EventLoop
 import LocalDatabase
+import MariaDBServer
 import Master
 import Monitoring
 import NodeCore
@@ -120,6 +121,7 @@ import Telemetry
     private func perform(_ request: AdminRequest, for sender: AdminSender, done: @escaping Done) throws(ReplyError) {
         switch request {
         case .features: done(.success(.control(.features(Feature.all))))
+        case .upgradeState: done(.success(.control(.upgradeState(record: context.upgradeRecord, origin: context.database.server?.files?.origin))))
         case .importing(let request): try node.importKeeper.perform(request, done: done)
         case .backup(let request): done(.success(.control(try node.backup.perform(request))))
         case .rotate(let action, let secret):

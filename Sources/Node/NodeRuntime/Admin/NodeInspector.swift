@@ -142,7 +142,10 @@ import SystemIO
                 if survey.usesPAMHelper, context.database.isPrivate, Sandbox.forbidsNewPrivileges { facts[.obstacle, "pam"] = "auth_pam" }
                 facts[.tableBytes] = survey.innoDBBytes
             }
-            finish(facts, done)
+            DatabaseSurvey.listLocalUsers(context.database) { accounts in
+                for (user, host) in accounts { facts[.account, "\(user)@\(host)"] = host }
+                finish(facts, done)
+            }
         }
     }
 

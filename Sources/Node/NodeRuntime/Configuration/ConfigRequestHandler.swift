@@ -55,7 +55,9 @@ import SystemIO
             let reason: String? =
                 if NodeEntry.votes.node(in: key) != nil {
                     ["true", "false", nil].contains(value) ? nil : "\(key) must be true or false"
-                } else if change.isBackupAccess && ClusterKeys.backupAccess.contains(key) || key == ClusterKeys.repository && value == nil {
+                } else if key == UpgradeRecord.key || change.isBackupAccess && ClusterKeys.backupAccess.contains(key)
+                    || key == ClusterKeys.repository && value == nil
+                {
                     ClusterKeys.formProblem(of: key, value: value)
                 } else if let name = ClusterKeys.option(in: key), value != nil, !SessionVariables.kinds(affectedBy: name).isEmpty {
                     "\(key): \(ClusterKeys.mustNeverDifferMessage)"

@@ -5,6 +5,7 @@ import Consensus
 import DataDirectory
 import EventLoop
 import LocalDatabase
+import MariaDBServer
 import NodeConfig
 import NodeCore
 import NodeLogging
@@ -59,8 +60,11 @@ import Telemetry
             ClusterKeys.option(in: ClusterKeys.normalized(key)).map { ($0, entry.revision) }
         }
         let isUsable: Bool = context.database.isPrivate && report.reloadError == nil
+        var database: DatabaseSettings = wanted.settings.database
+        database.options =
+            (context.database.server?.files?.keptDefaults ?? []).map { DatabaseOption(name: $0.name, value: $0.value) } + database.options
         return LiveOptions(
-            started: context.settings.database, wanted: wanted.settings.database,
+            started: context.settings.database, wanted: database,
             revisions: isUsable ? Dictionary(changed, uniquingKeysWith: max) : appliedOptions)
     }
 

@@ -68,7 +68,7 @@ import PeerTransport
             let former: String? = node.configuration.report[key]?.clusterValue ?? context.clusterConfiguration[key]
             let shown: (String?) -> String? = { ClusterKeys.isFile(key) || isSecretOption(key, value: $0 ?? "") ? $0.map { _ in "(hidden)" } : $0 }
             let command: String = change.isBackupAccess ? "backup enable" : value == nil ? "config unset" : "config set"
-            return value == former
+            return value == former || key == UpgradeRecord.key
                 ? nil
                 : ClusterConfiguration.Change(
                     time: .wallClock, author: author, command: command, key: key, value: shown(value), formerValue: shown(former))

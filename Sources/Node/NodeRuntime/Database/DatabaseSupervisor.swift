@@ -62,7 +62,12 @@ import SessionRuntime
     private var role: Role { node.roles.current.statementRole }
 
     var isServing: Bool { blockingError == nil }
-    var notReady: ReplyError? { blockingError.map { node.roles.current.activeRole?.notReady ?? $0 } }
+    var notReady: ReplyError? {
+        if database.server?.isUpgrading == true {
+            return ReplyError(.notReady, "node \(context.id) upgrades its database's files; see upgrade.log in its data directory")
+        }
+        return blockingError.map { node.roles.current.activeRole?.notReady ?? $0 }
+    }
     var healthProblems: [String?] {
         [ownTablesProblem, sandboxProblem, tableCheck.healthProblem, schemaProblem, globals.healthProblem, node.clientAccess.defaultsProblem]
             + (node.roles.isMaster ? [crashProblem, database.sequenceProblem, cascadeCheck.problem] : [])

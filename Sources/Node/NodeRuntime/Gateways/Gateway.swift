@@ -285,6 +285,7 @@ extension Gateway: SessionHost, AdminHandler {
             StatusField("key", keys.first?.id ?? "-"), StatusField("version", DDBVersion.text),
             StatusField("clients", max(0, clients.sharedState.slots.clientCount - 1)), StatusField("health", value: .health(health)),
             StatusField("serving", servingProblem == nil ? "yes" : "no"),
+            StatusField("importing", master.flatMap { descriptions[$0]?.standing?.isImporting }.map { $0 ? "yes" : "no" } ?? "-"),
         ]
         done(.success(.status(fields)))
     }

@@ -1,3 +1,4 @@
+import AdminAPI
 import ClusterModel
 import Consensus
 import DataDirectory
@@ -157,6 +158,7 @@ import Telemetry
             undonePromotionID: undone?.serverID, removed: Set(context.membership.removedMembers.map(\.uuid)))
         standing.mayGiveWay = split?.isFinal == false && !context.membership.list.excludedMembers.isEmpty
         standing.servesSinceUnixMs = node.splitResponder.servesSinceUnixMs
+        standing.isImporting = node.importKeeper.phase.refusesWrites
         standing.trouble = context.probe.healthProblem.map { "\($0.memberState)" }
         return [.members(cluster: context.settings.cluster.name, addresses: members), .standing(standing)] + (isAdmitting ? [defaults] : [])
     }

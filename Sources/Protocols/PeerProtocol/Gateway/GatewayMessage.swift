@@ -54,6 +54,8 @@ package enum GatewayMessage: Equatable, Codable, Sendable {
         package var servesSinceUnixMs: Int?
         /// The state of a master whose database cannot work.
         package var trouble: String?
+        /// Whether the cluster refuses writes because of an import.
+        package var isImporting: Bool?
 
         package init(uuid: String, promotion: Promotion? = nil, undonePromotionID: UInt32? = nil, removed: Set<String> = []) {
             self.uuid = uuid

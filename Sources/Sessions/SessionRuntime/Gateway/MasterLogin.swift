@@ -4,6 +4,7 @@ import EventLoop
 import MySQLProtocol
 import NodeConfig
 import NodeCore
+import NodeLogging
 import PeerProtocol
 import SessionMachine
 
@@ -28,7 +29,9 @@ struct MasterLogin {
         scope.gatewayLogin = login
         scope.identity.loginAtMasterBegan()
         attempt(untilMs: EventLoop.nowMs() + environment.conditions.masterWaitMs) { result in
-            if case .failure = result {
+            if case .failure(let error) = result {
+                // The master's message has the address that it has taken for the client's.
+                environment.log.warning("a login has failed", ["why": error.messageText])
                 scope.gatewayLogin = former
                 scope.identity.loginAtMasterFailed()
             }

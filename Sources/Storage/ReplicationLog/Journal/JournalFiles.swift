@@ -31,6 +31,8 @@ package struct JournalState: Equatable, Sendable {
     package var acknowledgedLimit: JournalMark.AcknowledgedLimit
     /// The problems found by the last scan of the files.
     package var findings: [JournalFinding]
+    /// The series of the last master whose log the journal has received.
+    package var writerSeries: ServerSeries?
 }
 
 /// The journal's files: an append-only copy of the master's events in MariaDB's binlog file format.
@@ -52,7 +54,8 @@ package final class JournalFiles: @unchecked Sendable {
     /// The index of the durable data.
     package private(set) var index: JournalIndex
     private var descriptor: Int32 = -1
-    private var format: FormatDescription?
+    private var format: FormatDescription? { didSet { writerSeries = format.flatMap { ServerSeries(version: $0.serverVersion) } } }
+    private var writerSeries: ServerSeries?
     /// The size of the data in the newest file, and the offset at which its last complete transaction ends.
     private var writeOffset = 0
     private var lastTransactionEnd = 0
@@ -313,7 +316,7 @@ package final class JournalFiles: @unchecked Sendable {
         return JournalState(
             index: written, writtenPosition: lastTransaction, durablePosition: index.lastPosition ?? lastDurableTransaction, history: history,
             isNew: isNew, acknowledgedLimit: ackMark.acknowledgedLimit,
-            findings: findings)
+            findings: findings, writerSeries: writerSeries)
     }
 
     // MARK: Purging

@@ -18,6 +18,7 @@ import TextProtocol
         var masterAddress: NodeAddress? { nil }
         private(set) var calls: [String] = []
 
+        func series(of node: NodeStatus) -> ServerSeries? { nil }
         func suspendLink() { calls.append("suspend") }
         func resumeLink() { calls.append("resume") }
         func replaceDatabase(_ work: @escaping @Sendable () throws -> Void, done: @escaping @LoopActor @Sendable ((any Error)?) -> Void) {

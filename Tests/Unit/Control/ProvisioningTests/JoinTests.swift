@@ -60,7 +60,8 @@ struct JoinTests {
         #expect(try refusal(offsetMs: 59_000) == nil)
         #expect(try refusal(server: nil) == nil)
         #expect(try refusal(protocols: 200...201)?.hasPrefix("incompatible version: the cluster runs ddbnode") == true)
-        #expect(try refusal(server: "11.8.2-MariaDB")?.hasPrefix("incompatible version: the cluster runs MariaDB 10.11") == true)
+        #expect(try refusal(server: "11.8.2-MariaDB") == nil)
+        #expect(try refusal(server: "10.6.2-MariaDB")?.hasPrefix("incompatible version: the cluster runs MariaDB 10.11") == true)
         #expect(try refusal(offsetMs: -3_600_000)?.hasPrefix("this machine's clock is 3600 s behind") == true)
     }
 

@@ -1,3 +1,4 @@
+import ClusterModel
 import Glibc
 import NodeConfig
 import Testing
@@ -52,7 +53,7 @@ struct OptionFileTests {
             ([11, 8], ["character_set_collations": "utf8mb4=utf8mb4_bin"], "- utf8mb4_bin"), ([11, 8], ["character_set_collations": ""], "- -"),
         ] as [([Int], [String: String], String)])
     func `a server keeps the default collation of its version`(version: [Int], given: [String: String], expected: String) {
-        let options = OptionFile.keepingCharacterSet(given, ofVersion: version)
+        let options = OptionFile.keepingCharacterSet(given, of: ServerSeries(version[0], version[1]))
         #expect("\(options["character_set_server"] ?? "-") \(options["collation_server"] ?? "-")" == expected)
     }
 

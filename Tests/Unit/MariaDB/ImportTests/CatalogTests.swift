@@ -1,8 +1,8 @@
 import AdminAPI
-import BlockingClient
 import ClusterModel
 import Testing
 
+@testable import BlockingClient
 @testable import Import
 
 struct CatalogTests {

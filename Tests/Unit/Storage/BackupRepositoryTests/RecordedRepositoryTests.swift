@@ -28,7 +28,10 @@ struct RecordedRepositoryTests {
 
     @Test func `an encrypted repository of format 2 opens, with its levels, mark, drill and environment`() throws {
         let (plan, read) = try open("format-2")
-        #expect([plan.base.position.description, plan.base.time.text, plan.base.environment.series] == ["0-1-4", "2026-12-29T12:20:58Z", "10.11"])
+        #expect(
+            [plan.base.position.description, plan.base.time.text, plan.base.environment.series?.description] == [
+                "0-1-4", "2026-12-29T12:20:58Z", "10.11",
+            ])
         #expect([plan.history.endTime.text, plan.history.lastDrill()?.text] == ["2026-12-29T12:21:42Z", "2026-12-29T12:21:00Z"])
         #expect(read == (5...40).map { "0-1-\($0)" })
     }

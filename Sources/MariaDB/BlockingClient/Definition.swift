@@ -1,52 +1,51 @@
-import AdminAPI
-import BlockingClient
+package import AdminAPI
 import ClusterModel
 
 /// The statement that creates one object, with the session that it needs.
-struct Definition: Sendable {
+package struct Definition: Sendable {
     /// The kinds are in the order in which they are created.
-    enum Kind: String, CaseIterable, Sendable {
+    package enum Kind: String, CaseIterable, Sendable {
         case database = "DATABASE", sequence = "SEQUENCE", table = "TABLE"
         case package = "PACKAGE", packageBody = "PACKAGE BODY", function = "FUNCTION", procedure = "PROCEDURE"
         case view = "VIEW", trigger = "TRIGGER", event = "EVENT"
 
-        var isProgram: Bool { ![.database, .sequence, .table].contains(self) }
-        var word: String { rawValue.lowercased().replacing(" ", with: "-") }
+        package var isProgram: Bool { ![.database, .sequence, .table].contains(self) }
+        package var word: String { rawValue.lowercased().replacing(" ", with: "-") }
     }
 
     /// DDL has dropped or renamed an object since it was listed.
-    static let absenceErrors: Set<UInt32> = [1049, 1146, 1305, 1347, 1360, 1539, 4089]
+    package static let absenceErrors: Set<UInt32> = [1049, 1146, 1305, 1347, 1360, 1539, 4089]
 
-    let kind: Kind
-    let database: String
-    let name: String
+    package let kind: Kind
+    package var database: String
+    package var name: String
     /// The table of a trigger.
-    var triggerTable: String?
+    package var triggerTable: String?
     /// The statement omits these values: a trigger's rank, a database's collation, and that of a program's database at
     /// its creation.
-    var attributes: [String: String] = [:]
+    package var attributes: [String: String] = [:]
     /// Session variables and their values.
-    var session: [String: String] = [:]
+    package var session: [String: String] = [:]
     /// A program's text is in its `character_set_client`.
-    var sql: DDLText = DDLText([])
+    package var sql: DDLText = DDLText([])
     /// Takes the place of `sql` for a table.
-    var table: TableDefinition?
+    package var table: TableDefinition?
 
-    var qualifiedName: QualifiedName { QualifiedName(database: database, table: name) }
-    var quotedName: String { kind == .database ? Quoting.identifier(database) : qualifiedName.quoted }
-    var label: String { "\(kind.rawValue.lowercased()) \(quotedName)" }
+    package var qualifiedName: QualifiedName { QualifiedName(database: database, table: name) }
+    package var quotedName: String { kind == .database ? Quoting.identifier(database) : qualifiedName.quoted }
+    package var label: String { "\(kind.rawValue.lowercased()) \(quotedName)" }
     /// The beginning of the names of its differences.
-    var plainName: String { kind == .database ? database : qualifiedName.description }
+    package var plainName: String { kind == .database ? database : qualifiedName.description }
 
     /// The table, the sequence or the view whose renaming or removal takes this object along.
-    var owner: QualifiedName? {
+    package var owner: QualifiedName? {
         [.table, .sequence, .view].contains(kind) ? qualifiedName : triggerTable.map { QualifiedName(database: database, table: $0) }
     }
 
     // MARK: Reading
 
     /// Returns the objects without their statements.
-    static func list(on server: BlockingConnection) throws(OperationFailure) -> [Definition] {
+    package static func list(on server: BlockingConnection, in only: String? = nil) throws(OperationFailure) -> [Definition] {
         let comment: String = server.isMariaDB ? "SCHEMA_COMMENT" : "''"
         let queries: [(fields: String, view: String, database: String, order: String)] = [
             ("'DATABASE', SCHEMA_NAME, '', DEFAULT_COLLATION_NAME, \(comment)", "SCHEMATA", "SCHEMA_NAME", "2"),
@@ -57,11 +56,12 @@ struct Definition: Sendable {
         ]
         var rows: [[String]] = []
         for (fields, view, database, order) in queries {
-            rows += try server.textRows("SELECT \(fields) FROM information_schema.\(view) WHERE \(Table.isImported(database)) ORDER BY \(order)")
+            let condition: String = Table.isImported(database) + (only.map { " AND \(database) = \(Quoting.stringLiteral($0))" } ?? "")
+            rows += try server.textRows("SELECT \(fields) FROM information_schema.\(view) WHERE \(condition) ORDER BY \(order)")
         }
         // A file system's lost+found appears as a database.
         return Kind.allCases.flatMap { kind in
-            rows.filter { $0[0] == kind.rawValue && !$0[1].hasPrefix("#mysql50#") }.map { row in
+            rows.filter { $0[0] == kind.rawValue && !$0[1].hasPrefix("#mysql50#") && $0[1] == only ?? $0[1] }.map { row in
                 var definition: Definition = Definition(kind: kind, database: row[1], name: row[2])
                 if kind == .database { definition.attributes = ["collation": row[3], "comment": row[4]] }
                 if kind == .trigger { definition.attributes = ["order": row[3]] }
@@ -72,11 +72,13 @@ struct Definition: Sendable {
     }
 
     /// Makes a session print definitions without converting them.
-    static func prepare(_ server: BlockingConnection) throws(OperationFailure) {
+    package static func prepare(_ server: BlockingConnection) throws(OperationFailure) {
         try server.run("SET SESSION character_set_results=binary, sql_mode='NO_DIR_IN_CREATE'")
     }
 
-    static func all(on server: BlockingConnection, where isWanted: (Definition) -> Bool = { _ in true }) throws(OperationFailure) -> [Definition] {
+    package static func all(on server: BlockingConnection, where isWanted: (Definition) -> Bool = { _ in true }) throws(OperationFailure)
+        -> [Definition]
+    {
         try prepare(server)
         var all: [Definition] = []
         for var definition in try list(on: server) where isWanted(definition) {
@@ -90,7 +92,7 @@ struct Definition: Sendable {
     }
 
     /// The connection must have been prepared.
-    mutating func read(from server: BlockingConnection) throws(OperationFailure) {
+    package mutating func read(from server: BlockingConnection) throws(OperationFailure) {
         let row: BlockingConnection.Row = try server.rows("SHOW CREATE \(kind.rawValue) \(quotedName)").first ?? []
         let charsets: [String] = ["character_set_client", "collation_connection"]
         let columns: [String] =
@@ -141,7 +143,7 @@ struct Definition: Sendable {
     // MARK: Creating
 
     /// The connection's session is changed, so it must serve no other purpose.
-    func create(on target: BlockingConnection) throws(OperationFailure) {
+    package func create(on target: BlockingConnection) throws(OperationFailure) {
         try target.run("SET NAMES utf8mb4")
         guard kind != .database else { return try target.run(bytes: sql.bytes) }
         try target.run("USE \(Quoting.identifier(database))")

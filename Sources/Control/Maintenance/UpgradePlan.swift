@@ -1,0 +1,202 @@
+package import ClusterModel
+package import Telemetry
+
+/// Where an upgrade of MariaDB stands, the steps that need no package, and what the operator does next.
+///
+///     current ──a slave is upgraded──► mixed ──switchover──► switched ──finish──► finished ──the last node is upgraded──► current
+///                                        └──────── revert ────────┘
+package struct UpgradePlan: Equatable, Sendable {
+    package enum Request: Sendable { case advance, finish, revert }
+
+    /// `unplanned` is a newer master above an older slave, after a failover.
+    package enum Stage: String, Sendable { case current, mixed, unplanned, switched, finished }
+
+    package enum Step: Equatable, Sendable {
+        case backUp, verify, choose(ServerSeries), switchover(from: Int, to: Int), finish, forget
+        /// A master of another series begins a new history.
+        case awaitNewBackup
+
+        package var sentence: String {
+            switch self {
+            case .backUp: "Take a base backup, and restore it in a drill."
+            case .verify: "Compare the data of all nodes."
+            case .choose(let series): OperationPlan.Step.chooseSeries(series).sentence
+            case .switchover(let from, let to): OperationPlan.Step.switchover(from: from, to: to).sentence
+            case .finish: "Give up the way back."
+            case .forget: "Keep the master on the older series."
+            case .awaitNewBackup: "Wait for a base backup of the new master's series, and for its drill."
+            }
+        }
+    }
+
+    package struct Facts: Sendable {
+        package var record: UpgradeRecord = UpgradeRecord()
+        /// The series in which each node's data began.
+        package var origins: [Int: ServerSeries] = [:]
+        package var hasBackups: Bool = true, skipsBackup: Bool = false
+        package var now: Moment
+
+        package init(now: Moment) { self.now = now }
+    }
+
+    private typealias Refusal = OperationPlan.Refusal
+    private typealias Member = ClusterOverview.Member
+
+    /// A backup or a verification is repeated after this time.
+    private static let validSeconds: Int = 86_400
+
+    private let cluster: ClusterOverview
+    private let record: UpgradeRecord
+    private let now: Moment
+    private let master: Member
+    private let masterSeries: ServerSeries
+    private let nodes: [Member]
+    /// The series of each node with data. For one that is down, it is that of the last verification.
+    package let series: [Int: ServerSeries]
+    package private(set) var stage: Stage = .current
+    package private(set) var standing: [String] = []
+    package private(set) var steps: [Step] = []
+    /// The operator's next step, once `steps` is empty. It is empty if nothing is left to do.
+    package private(set) var next: [String] = []
+    /// Whether a node must be repaired first.
+    package private(set) var isBlocked: Bool = false
+    /// Nil unless an older node follows a newer master.
+    package private(set) var isWayBackOpen: Bool?
+
+    package var needsConfirmation: Bool { steps.contains { $0 != .backUp && $0 != .verify } }
+
+    package init(_ request: Request, in cluster: ClusterOverview, _ facts: Facts) throws(OperationPlan.Refusal) {
+        guard let master = cluster.master, let masterSeries = master.series else {
+            throw Refusal(reason: "the cluster has no master now; see ddbnode status")
+        }
+        (self.cluster, self.master, self.masterSeries, record, now) = (cluster, master, masterSeries, facts.record, facts.now)
+        nodes = cluster.members.filter { !$0.isWitness }
+        series = Dictionary(
+            uniqueKeysWithValues: nodes.compactMap { node in (node.series ?? facts.record.verifiedSeries?[node.id]).map { (node.id, $0) } })
+        describe(facts)
+        switch request {
+        case .advance: try planAdvance(facts)
+        case .finish: try planFinish()
+        case .revert: try planRevert()
+        }
+        if !facts.hasBackups || facts.skipsBackup { steps.removeAll { $0 == .awaitNewBackup || $0 == .backUp && facts.skipsBackup } }
+        guard steps.contains(.backUp), !facts.hasBackups else { return }
+        throw Refusal(
+            reason: "the cluster has no backups, and a node cannot return to an older MariaDB; run ddbnode backup enable, or give --no-backup")
+    }
+
+    private var older: [Member] { nodes.filter { series[$0.id] ?? masterSeries < masterSeries } }
+    private var newer: [Member] { nodes.filter { series[$0.id] ?? masterSeries > masterSeries } }
+    private var isChosen: Bool { record.chosenSeries == masterSeries }
+    /// The older node that could be master again.
+    private var fallback: Member? { cluster.best(of: older.filter { $0.votes && $0.isWorking && $0.problem == nil }) }
+
+    private func isRecent(_ time: Moment?) -> Bool { time.map { (0..<Self.validSeconds).contains(now.seconds - $0.seconds) } ?? false }
+
+    private var checks: [Step] {
+        (isRecent(record.backedUpAt) ? [] : [.backUp])
+            + (nodes.count == 1 || isRecent(record.verifiedAt) && record.verifiedSeries == series ? [] : [.verify])
+    }
+
+    // MARK: The standing
+
+    private mutating func describe(_ facts: Facts) {
+        stage =
+            isChosen && record.isFinished != true
+            ? .switched : !older.isEmpty ? (isChosen ? .finished : .unplanned) : newer.isEmpty ? .current : .mixed
+        standing = Set(series.values).sorted().map { found in
+            let names: [String] = nodes.filter { series[$0.id] == found }.map { "node \($0.id)\($0.isMaster ? " (master)" : "")" }
+            return "MariaDB \(found): \(names.joined(separator: ", "))"
+        }
+        if let time = record.backedUpAt { standing.append("A base backup was restored in a drill at \(time.text).") }
+        if let time = record.verifiedAt, record.verifiedSeries == series { standing.append("A verification found the nodes equal at \(time.text).") }
+        if let origin = facts.origins[master.id], case let kept = series.values.max()?.changedDefaults(since: origin) ?? [], !kept.isEmpty {
+            standing.append(
+                "The data began in MariaDB \(origin). Unless you set them, these variables keep its defaults: \(kept.map(\.variable).joined(separator: ", "))."
+            )
+        }
+        guard stage == .switched || stage == .unplanned else { return }
+        isWayBackOpen = fallback != nil
+        standing.append(fallback.map { "The way back is open: node \($0.id) follows the newer master." } ?? "The way back \(closedReason).")
+    }
+
+    private var closedReason: String {
+        guard let node = older.first(where: \.votes) else { return "has closed, because no voter has the older series any more" }
+        let problem: String = "node \(node.id) \(node.problem ?? "is catching up")"
+        guard node.state == .applyFailed || node.isWorking else { return "is not available while \(problem)" }
+        return "has closed, because \(problem)" + (node.ownProblems.isEmpty ? "" : " (\(node.ownProblems.dropLast()))")
+    }
+
+    private func installation(on node: Member, of series: String) -> [String] {
+        [
+            "On node \(node.id) at \(node.address), run systemctl stop ddbnode, install \(series), and run systemctl start ddbnode. Then run ddbnode upgrade again."
+        ]
+    }
+
+    // MARK: The steps
+
+    private mutating func planAdvance(_ facts: Facts) throws(Refusal) {
+        if stage == .switched {
+            let back: String = fallback == nil ? "" : " ddbnode upgrade revert returns to the older series."
+            return next = ["When the applications work as they should, run ddbnode upgrade finish." + back]
+        }
+        if stage == .finished, let node = older.first { return next = installation(on: node, of: "MariaDB \(masterSeries)") }
+        if let node = nodes.first(where: { !$0.isWorking }) {
+            isBlocked = true
+            let trouble: String = "Node \(node.id) \(node.problem ?? "is catching up")." + (node.ownProblems.isEmpty ? "" : " " + node.ownProblems)
+            return next = [trouble, "Run ddbnode upgrade again when it works."]
+        }
+        switch stage {
+        case .current: planStart()
+        case .mixed: try planMixed(facts)
+        default:
+            if older.count == 1 { steps = [.verify, .choose(masterSeries), .awaitNewBackup] }
+            next = ["Wait until the master has verified the nodes and returned its role to an older one, or run ddbnode upgrade revert."]
+        }
+    }
+
+    private mutating func planStart() {
+        guard let newest = ServerSeries.tested.last, masterSeries < newest else {
+            if record.verifiedSeries ?? series != series, nodes.count > 1 { steps = [.verify] }
+            return
+        }
+        steps = checks
+        next = installation(on: nodes.first { !$0.isMaster } ?? master, of: "a newer MariaDB, such as \(newest)")
+    }
+
+    private mutating func planMixed(_ facts: Facts) throws(Refusal) {
+        if let node = nodes.first(where: { facts.origins[$0.id] ?? facts.origins[master.id] != facts.origins[master.id] }) {
+            throw Refusal(
+                reason:
+                    "node \(node.id) has other defaults than the master, because an earlier release has upgraded it; run ddbnode rebuild \(node.id)")
+        }
+        steps = checks
+        guard let wanted = series.values.max() else { return }
+        if let node = nodes.first(where: { !$0.isMaster && series[$0.id] != wanted }) {
+            return next = installation(on: node, of: "MariaDB \(wanted)")
+        }
+        guard let target = cluster.best(of: newer.filter(\.votes)) else { return next = installation(on: master, of: "MariaDB \(wanted)") }
+        steps += [.choose(wanted), .switchover(from: master.id, to: target.id), .awaitNewBackup]
+    }
+
+    private mutating func planFinish() throws(Refusal) {
+        guard stage != .mixed, stage != .unplanned else { throw Refusal(reason: "the upgrade has not reached its switchover; run ddbnode upgrade") }
+        if stage == .switched { steps = [.finish] }
+        if let node = older.first { next = installation(on: node, of: "MariaDB \(masterSeries)") }
+    }
+
+    private mutating func planRevert() throws(Refusal) {
+        if stage == .mixed, let node = newer.first {
+            return next = [
+                "The master has MariaDB \(masterSeries), and the newer nodes can follow it until ddbnode upgrade goes on.",
+                "To take node \(node.id) back too, install \(masterSeries) there, and run ddbnode rebuild \(node.id).",
+            ]
+        }
+        guard stage == .switched || stage == .unplanned else {
+            throw Refusal(
+                reason: stage == .finished ? "the way back has closed with ddbnode upgrade finish" : "no node has an older MariaDB than the master")
+        }
+        guard let fallback else { throw Refusal(reason: "the way back \(closedReason)") }
+        steps = [.verify, .switchover(from: master.id, to: fallback.id), .forget, .awaitNewBackup]
+    }
+}

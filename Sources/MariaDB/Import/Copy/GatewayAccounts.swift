@@ -1,0 +1,87 @@
+import AdminAPI
+import BlockingClient
+import ClusterModel
+
+/// `ddbnode gateway allow`: copies local accounts to the addresses of gateways. The originals stay, as definers and for the way back.
+struct GatewayAccounts {
+    let cluster: TargetCluster
+    let connection: BlockingConnection
+    /// During an import, only its own account may grant the roles.
+    let isImporting: Bool
+
+    /// Nothing is changed unless every name is that of one local account. Returns the grants that a copy lacks.
+    ///
+    /// - Parameter names: each is `user@host`, or a user with one local account.
+    func allow(_ names: [String], from addresses: [String]) throws(OperationFailure) -> [ImportFinding] {
+        let all: [Account] = try Account.list(on: connection)
+        let copies: Set<String> = Set(try GatewayAccountList.copies(on: connection).map(ImportedObjects.key))
+        let local: [Account] = all.filter { !$0.isRole && !$0.isReserved && GatewayLogins.isLocal($0.host) }
+        var originals: [String: Account] = [:]
+        for name in names {
+            let found: [Account] = local.filter { $0.plainName == name || $0.user == name }
+            guard let account = found.first, found.count == 1, originals.updateValue(account, forKey: account.user) == nil else {
+                let listed: String = local.prefix(20).map(\.plainName).joined(separator: ", ")
+                throw OperationFailure(
+                    "nothing was changed; name one local account for each user, instead of \(name). "
+                        + (local.isEmpty ? "The cluster has none." : "The cluster has \(listed)."))
+            }
+            guard account.plugin != "unix_socket" else {
+                throw OperationFailure("nothing was changed, because \(account.plainName) logs in by unix_socket, which a gateway cannot pass on")
+            }
+            if let taken = all.first(where: {
+                $0.user == account.user && addresses.contains($0.host) && !copies.contains(ImportedObjects.key(of: $0))
+            }) {
+                throw OperationFailure("nothing was changed, because \(taken.plainName) exists already, and is not a copy; drop it first")
+            }
+        }
+        if copies.isEmpty { try GatewayAccountList.create(on: connection) }
+        var findings: [ImportFinding] = []
+        for original in originals.values {
+            for address in addresses {
+                try GatewayAccountList.add(original, at: address, on: connection)
+                findings += try copy(original, to: address)
+            }
+        }
+        return findings
+    }
+
+    /// Gives the copies the changes of their originals. A source that follows the cluster receives them in this way.
+    func renew() throws(OperationFailure) -> [ImportFinding] {
+        let all: [Account] = try Account.list(on: connection)
+        var findings: [ImportFinding] = []
+        for row in try GatewayAccountList.rows(on: connection) where all.contains(where: { [$0.user, $0.host] == [row[0], row[1]] }) {
+            if let original = all.first(where: { [$0.user, $0.host] == [row[0], row[2]] }) {
+                findings += try copy(original, to: row[1])
+            } else {
+                try connection.run(Account(user: row[0], host: row[1], isRole: false, plugin: "").dropSQL)
+            }
+        }
+        return findings
+    }
+
+    private func copy(_ listed: Account, to address: String) throws(OperationFailure) -> [ImportFinding] {
+        var original: Account = listed
+        try original.read(from: connection)
+        let name: String = Account(user: original.user, host: address, isRole: false, plugin: "").quotedName
+        let target: BlockingConnection = isImporting ? try cluster.connectForAccounts(creatingOn: connection) : connection
+        try target.run("SET timestamp = \(original.passwordTime?.description ?? "DEFAULT")")
+        defer { try? target.run("SET timestamp = DEFAULT") }
+        let login: [String] = original.login.map {
+            $0.replacing(original.quotedName, with: name, maxReplacements: 1).replacing(#/^CREATE /#, with: "CREATE OR REPLACE ")
+        }
+        guard login.allSatisfy({ $0.contains(name) }) else { throw OperationFailure("the definition of \(original.plainName) cannot be read") }
+        // The server's message can quote a password hash.
+        if let refusal = try AccountCopy.refusal(of: login, on: target) {
+            throw OperationFailure("the cluster refuses \(name) with error \(refusal.number)")
+        }
+        var findings: [ImportFinding] = []
+        for grant in original.grants.filter({ $0.kind != .defaultRole }) + original.grants.filter({ $0.kind == .defaultRole }) {
+            guard let refusal = try AccountCopy.refusal(of: [grant.grantSQL(to: name)], on: target) else { continue }
+            findings.append(
+                ImportFinding(
+                    .warning, check: "privilege", message: "The account \(name) lacks \(grant.summary): \(refusal).",
+                    fix: grant.grantSQL(to: name) + ";"))
+        }
+        return findings
+    }
+}

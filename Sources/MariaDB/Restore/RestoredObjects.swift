@@ -1,0 +1,211 @@
+import AdminAPI
+import BlockingClient
+import ClusterModel
+import LocalDatabase
+import SchemaCatalog
+
+/// Creates the objects that go with restored rows, and records those that it leaves out.
+///
+/// The body of a program is never rewritten. In a database with another name, a program that mentions the original one is left out, because it
+/// could change the live data.
+struct RestoredObjects {
+    private let original: QualifiedName, copy: QualifiedName
+    private let scratch: BlockingConnection, live: BlockingConnection
+    /// The objects of the original database, without their statements.
+    private let listed: [Definition]
+    private var foreignKeys: [(table: String, clause: [DDLToken])] = []
+    private var counts: [String: Int] = [:]
+    private(set) var omissions: [String] = []
+
+    /// The connections must serve no other purpose.
+    init(_ original: QualifiedName, as copy: QualifiedName, scratch: BlockingConnection, live: BlockingConnection) throws(OperationFailure) {
+        (self.original, self.copy, self.scratch, self.live) = (original, copy, scratch, live)
+        listed = try Definition.list(on: scratch, in: original.database)
+        try Definition.prepare(scratch)
+    }
+
+    var hasDatabase: Bool { !listed.isEmpty }
+
+    /// Phrases such as `2 triggers`.
+    var summary: [String] { counts.sorted(by: <).map { "\($1) \($0)\($1 == 1 ? "" : "s")" } }
+
+    private var isWholeDatabase: Bool { original.table.isEmpty }
+    private var isMoved: Bool { copy.database != original.database }
+
+    mutating func omit(_ subject: String, because reason: String) { omissions.append("\(subject): \(reason).") }
+
+    /// Counts the object, or records why the server has refused it.
+    private mutating func attempt(_ kind: String, _ name: String, _ create: () throws(OperationFailure) -> Void) throws(OperationFailure) {
+        do throws(OperationFailure) { try create() } catch {
+            guard !error.isTransient else { throw error }
+            return omit("The \(kind) \(name)", because: error.description)
+        }
+        counts[kind, default: 0] += 1
+    }
+
+    /// Returns the definition without its foreign keys, which are added later. A single table uses no sequence, which may be gone.
+    mutating func definition(of table: Table) throws(OperationFailure) -> TableDefinition {
+        var definition: TableDefinition = TableDefinition(DDLText(try scratch.rows("SHOW CREATE TABLE \(table.quotedName)").first, column: 1))
+        foreignKeys += definition.foreignKeys.map { (table.name, $0) }
+        definition.removeForeignKeys()
+        for column in definition.moveSequences(of: original.database, to: isWholeDatabase ? copy.database : nil) {
+            omit("The default of \(table.name).\(column)", because: "it draws from a sequence that is not restored")
+        }
+        try definition.restoreExactValues(of: table.quotedName, on: scratch)
+        if isWholeDatabase { counts["table", default: 0] += 1 }
+        return definition
+    }
+
+    // MARK: One table
+
+    /// The keys are checked against today's parent rows. An object whose name is taken gets a suffix.
+    mutating func addToTable(foreignKeys addsKeys: Bool, triggers addsTriggers: Bool) throws(OperationFailure) {
+        let database: String = Quoting.stringLiteral(copy.database)
+        let constraints: [String] = try live.textColumn(
+            "SELECT CONSTRAINT_NAME FROM information_schema.REFERENTIAL_CONSTRAINTS WHERE CONSTRAINT_SCHEMA = \(database)")
+        try live.run("SET SESSION foreign_key_checks=1, system_versioning_alter_history=KEEP")
+        for (_, clause) in foreignKeys {
+            guard addsKeys else {
+                omit("The foreign key \(clause[1].content)", because: "--foreign-keys restores it")
+                continue
+            }
+            var key: [DDLToken] = clause
+            key[1].bytes = Array(Quoting.identifier(Self.freeName(clause[1].content, among: constraints)).utf8)
+            if let (range, parent) = parent(of: clause) {
+                key.replaceSubrange(range, with: DDLToken.split(" " + (parent == original ? copy : parent).quoted))
+            }
+            try attempt("foreign key", clause[1].content) { [live, copy] () throws(OperationFailure) in
+                try live.run(bytes: "ALTER TABLE \(copy.quoted) ADD ".utf8 + key.bytes)
+            }
+        }
+        let taken: [String] = try live.textColumn("SELECT TRIGGER_NAME FROM information_schema.TRIGGERS WHERE TRIGGER_SCHEMA = \(database)")
+        for trigger in listed where trigger.triggerTable == original.table {
+            guard addsTriggers else {
+                omit("The trigger \(trigger.name)", because: "--triggers restores it")
+                continue
+            }
+            try create(trigger, as: Self.freeName(trigger.name, among: taken), on: copy.table)
+        }
+    }
+
+    private static func freeName(_ name: String, among taken: [String]) -> String {
+        let names: Set<String> = Set(taken.map { $0.lowercased() })
+        let candidates: [String] = [name] + (1...names.count + 1).map { name.prefix(50) + "_restored" + ($0 == 1 ? "" : "\($0)") }
+        return candidates.first { !names.contains($0.lowercased()) } ?? name
+    }
+
+    /// The server names the parent's database only if it is another.
+    private func parent(of key: [DDLToken]) -> (Range<Int>, QualifiedName)? {
+        guard let start = key.firstIndex(where: { $0.depth == 0 && $0.word == "references" }).map({ $0 + 1 }), start + 2 < key.count else {
+            return nil
+        }
+        guard key[start + 1].word == "." else { return (start..<start + 1, QualifiedName(database: original.database, table: key[start].content)) }
+        return (start..<start + 3, QualifiedName(database: key[start].content, table: key[start + 2].content))
+    }
+
+    // MARK: A database
+
+    mutating func createDatabaseAndSequences() throws(OperationFailure) {
+        let options: String = ["collation": "COLLATE", "comment": "COMMENT"].map { "\($1) \(Quoting.stringLiteral(listed[0].attributes[$0] ?? ""))" }
+            .joined(separator: " ")
+        let database: String = Quoting.identifier(copy.database)
+        try live.run("CREATE DATABASE IF NOT EXISTS \(database)", "ALTER DATABASE \(database) \(options)")
+        // MariaDB does not log every value that it draws.
+        let marks: [ObjectName: SequenceMark] = SequenceMarks.marks(try scratch.textRowsIfPresent(SequenceMarks.selectSQL))
+        for var sequence in listed where sequence.kind == .sequence {
+            try sequence.read(from: scratch)
+            let state: [String] = try scratch.textRows("SELECT * FROM \(sequence.quotedName)").first?.compactMap { Int128($0)?.description } ?? []
+            sequence.database = copy.database
+            try sequence.create(on: live)
+            try live.run("INSERT INTO \(sequence.quotedName) VALUES (\(state.joined(separator: ", ")))")
+            if let mark = marks[ObjectName(database: original.database, name: sequence.name)] {
+                try live.run(SequenceMarks.advanceSQL(ObjectName(database: copy.database, name: sequence.name), to: mark))
+            }
+            counts["sequence", default: 0] += 1
+        }
+    }
+
+    /// The rows are those of one moment, so the keys among them are not checked again.
+    mutating func addToDatabase() throws(OperationFailure) {
+        try live.run("USE \(Quoting.identifier(copy.database))", "SET SESSION system_versioning_alter_history=KEEP")
+        for (table, key) in foreignKeys {
+            let isOutside: Bool = parent(of: key)?.1.database != original.database
+            guard !isOutside || !isMoved else {
+                omit("The foreign key \(key[1].content)", because: "it would tie the copy to another database")
+                continue
+            }
+            try live.run("SET SESSION foreign_key_checks=\(isOutside ? 1 : 0)")
+            try attempt("foreign key", key[1].content) { [live] () throws(OperationFailure) in
+                try live.run(bytes: "ALTER TABLE \(Quoting.identifier(table)) ADD ".utf8 + key.bytes)
+            }
+        }
+        for program in listed where program.kind.isProgram && program.kind != .view {
+            try create(program, as: program.name, on: program.triggerTable)
+        }
+        // A view needs the views that it reads, so the failed ones are repeated while any other succeeds.
+        var views: [Definition] = listed.filter { $0.kind == .view }
+        while case let (count, omitted) = (views.count, omissions.count), count > 0 {
+            var failed: [Definition] = []
+            for view in views {
+                let before: Int = omissions.count
+                try create(view, as: view.name, on: nil)
+                if omissions.count > before { failed.append(view) }
+            }
+            guard failed.count < count else { return }
+            omissions.removeSubrange(omitted...)
+            views = failed
+        }
+    }
+
+    // MARK: Programs
+
+    private mutating func create(_ found: Definition, as name: String, on table: String?) throws(OperationFailure) {
+        var program: Definition = found
+        // The server then prints a view without the name of its database, unless it reads another too.
+        try scratch.run("USE \(Quoting.identifier(original.database))")
+        let (scratch, live, original, copy, isChecked): (BlockingConnection, BlockingConnection, QualifiedName, QualifiedName, Bool) = (
+            scratch, live, original, copy, isMoved && isWholeDatabase
+        )
+        try attempt(found.kind.rawValue.lowercased(), found.name) { () throws(OperationFailure) in
+            try program.read(from: scratch)
+            if let table { try Self.replaceHead(of: &program, name: name, table: table) }
+            if program.kind == .event { try Self.disable(&program) }
+            guard !isChecked || !Self.mentions(program.sql.bytes, database: original.database) else {
+                throw OperationFailure("it names the database \(original.database), and so would use the live data")
+            }
+            (program.database, program.name) = (copy.database, name)
+            try program.create(on: live)
+        }
+        if found.kind == .event { omit("The status of the event \(found.name)", because: "it is disabled, so that it cannot repeat an accident") }
+    }
+
+    /// A string can have dynamic SQL, so any text counts in which a dot follows the name.
+    private static func mentions(_ sql: [UInt8], database: String) -> Bool {
+        let text: String = String(decoding: sql, as: UTF8.self).lowercased().filter { !$0.isWhitespace && !"`\"".contains($0) }
+        return text.contains(database.lowercased().filter { !$0.isWhitespace && !"`\"".contains($0) } + ".")
+            || !database.allSatisfy(\.isASCII) && String(validating: sql, as: UTF8.self) == nil
+    }
+
+    /// The text has the names as the client wrote them, with or without their database.
+    private static func replaceHead(of trigger: inout Definition, name: String, table: String) throws(OperationFailure) {
+        let tokens: [DDLToken] = DDLToken.split(trigger.sql.bytes)
+        let isUTF8: Bool = trigger.session["character_set_client"]?.hasPrefix("utf8") == true
+        guard let start = tokens.firstIndex(where: { $0.word == "trigger" }), let row = tokens.range(of: "for each row"), start < row.lowerBound,
+            let timing = tokens[start..<row.lowerBound].firstIndex(where: { $0.word == "before" || $0.word == "after" }),
+            let on = tokens[timing..<row.lowerBound].firstIndex(where: { $0.word == "on" }), isUTF8 || (name + table).allSatisfy(\.isASCII)
+        else { throw OperationFailure("its names cannot be replaced") }
+        let head: [UInt8] =
+            tokens[...start].bytes + " \(Quoting.identifier(name)) ".utf8 + tokens[timing...on].bytes + " \(Quoting.identifier(table)) ".utf8
+        trigger.sql = DDLText(head + trigger.sql.bytes.dropFirst(tokens[..<row.lowerBound].bytes.count))
+    }
+
+    private static func disable(_ event: inout Definition) throws(OperationFailure) {
+        let tokens: [DDLToken] = DDLToken.split(event.sql.bytes)
+        guard let status = tokens.firstIndex(where: { $0.word == "preserve" }).map({ $0 + 1 }), status < tokens.count else {
+            throw OperationFailure("its status cannot be replaced")
+        }
+        // A replay marks an event as a slave does.
+        let end: Int = status + (tokens.range(of: "disable on slave")?.lowerBound == status ? 3 : 1)
+        event.sql = DDLText(tokens[..<status].bytes + " DISABLE".utf8 + event.sql.bytes.dropFirst(tokens[..<end].bytes.count))
+    }
+}
