@@ -3,7 +3,7 @@
 set -euo pipefail
 source "$(dirname "$0")/lib/common.sh"
 
-default_parts='backup:manual backup:stores-access migration:manual migration:adopt'
+default_parts='backup:manual backup:stores-access migration:manual migration:adopt migration:accounts migration:export'
 # The unit and component suites that try thousands of generated inputs, or start many servers.
 exhaustive='Simulation|BrokenRule|Fuzz|HostilePackets|Packet|StandingDecision|WholeGroups|Archive|JournalDamage'
 exhaustive+='|Snapshot|PrivateServer|ServerProblem|LocalBinlogServer|BinlogReader'
@@ -32,6 +32,7 @@ The default tiers run every feature end to end at least once:
   backup      backups to a directory and to MinIO, under faults, and restores; backup:PART runs one part
   migration   imports from MariaDB, Galera and MySQL, also under kills, and adoptions; migration:PART runs one part
   upgrade     the data directories of released commits, and a rolling upgrade under writes; upgrade:latest takes only the latest release
+  series      upgrades from MariaDB 10.11 to 11.8; series:PART runs one part; needs root
   rig         the package under systemd, with DNS names and a gateway, on MariaDB 10.11 and 11.8; rig:short is its short form; needs root
   suite       some of MariaDB's own test files on a cluster and on a plain server, which must answer alike
   drivers     some tests of Python's frameworks and of MariaDB's client library, through nodes and at a plain server
@@ -230,11 +231,11 @@ part() {
         unit | component) targets "$1" "^($(test_targets "${1^}" | paste -sd'|'))\\." "$slow" ;;
         unit:* | component:*) targets "$1" "^${1#*:}Tests\\." "$slow" ;;
         exhaustive) targets "$1" "$slow|^($(test_targets Unit/Tools | paste -sd'|'))\\." '' ;;
-        upgrade | upgrade:*) report "$1" 4 ;;
+        upgrade | upgrade:* | series | series:*) report "$1" 4 ;;
         backup | migration) say "== $1"; DDBNODE=$root/.build/debug/ddbnode "scripts/test/$1.sh" ;;
         backup:* | migration:*) report "$1" 1 ;;
         deployment) say "== deployment"; scripts/test/deployment.sh ;;
-        rig) say "== rig"; scripts/test/rig.sh --long; scripts/test/rig.sh --long --server 11.8 ;;
+        rig) say "== rig"; scripts/test/rig.sh --long; scripts/test/rig.sh --long --server 11.8; scripts/test/rig.sh lifetime ;;
         rig:short) say "== $1"; scripts/test/rig.sh ;;
         generated | generated:*) report "$1" 6 ;;
         options) report options 1 ;;
@@ -290,7 +291,7 @@ in_memory() {
 
 cd "$root"
 default="lint unit component smoke $default_parts"
-all='lint unit component smoke exhaustive cluster long faults applications generated backup migration upgrade rig suite drivers capture benchmark options 11.8 release'
+all='lint unit component smoke exhaustive cluster long faults applications generated backup migration upgrade series rig suite drivers capture benchmark options 11.8 release'
 all+=' deployment watching fuzz'
 misused() { printf 'test.sh: %s\n\n' "$1" >&2; usage >&2; exit 2; }
 tiers= server= pattern= long_suites= may_skip=yes
@@ -309,7 +310,7 @@ while [ $# -gt 0 ]; do
             find Tests/Cluster -name '*.swift' -exec sed -sn '/^extension LongTier {/,/^}/p' {} + | grep -F "struct ${1#*:} " >/dev/null ||
                 misused "no suite ${1#*:} extends LongTier"
             tiers+=" long:" long_suites+=${long_suites:+|}${1#*:} ;;
-        backup:?* | migration:?* | generated:?* | upgrade:latest | rig:short) tiers+=" $1" ;;
+        backup:?* | migration:?* | generated:?* | series:?* | upgrade:latest | rig:short) tiers+=" $1" ;;
         *) [[ " $all " == *" $1 "* ]] || misused "there is no tier $1"; tiers+=" $1" ;;
     esac
     shift

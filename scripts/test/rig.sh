@@ -29,6 +29,7 @@ The short form:
   distance       a slave without a vote, 40 ms away, delays no commit and causes no election for \$MINUTES (default: 1)
 
 These run only if they are named:
+  lifetime       a PHP application moves in from one machine, is upgraded to Debian 13 with a revert and a power failure, and leaves
   sizes          times and counts of operations on 10,000 tables, beside a tenth of that; \$DATABASES (default: 1000) have ten tables each
   soak           memory, descriptors and files level off in \$MINUTES (default: 120) of logins, DDL, switchovers and gateway restarts
 
@@ -54,7 +55,7 @@ while [ $# -gt 0 ]; do
         --long) form=long ;;
         --server) [ "${2:-}" = 11.8 ] || misused "--server takes 11.8"; suite=trixie; shift ;;
         --release) [ -n "${2:-}" ] || misused "--release takes a commit"; commit=$2; shift ;;
-        *) [[ " ${long[*]} sizes soak " == *" $1 "* ]] || misused "there is no scenario $1"; scenarios+=("$1") ;;
+        *) [[ " ${long[*]} lifetime sizes soak " == *" $1 "* ]] || misused "there is no scenario $1"; scenarios+=("$1") ;;
     esac
     shift
 done

@@ -60,3 +60,28 @@ for table in Numbered derived parted days 'odd, one'; do ddbnode restore-table "
 refuse 'was a MEMORY table' ddbnode restore-table "$node" shop.kept --before-gtid "$gtid"
 expect backup.scratch cat starts
 [ "$(new shop -e "$contents")" = "$before" ] || fail "the tables differ: $(diff <(echo "$before") <(new shop -e "$contents"))"
+
+new <<'SQL'
+CREATE DATABASE whole COLLATE latin1_bin; USE whole; CREATE SEQUENCE s START WITH 7;
+CREATE TABLE parent (id INT PRIMARY KEY DEFAULT NEXTVAL(s), n INT DEFAULT 0); CREATE TABLE audit (id INT);
+CREATE TABLE child (id INT AUTO_INCREMENT PRIMARY KEY, p INT, CONSTRAINT to_parent FOREIGN KEY (p) REFERENCES parent (id) ON DELETE CASCADE);
+CREATE TRIGGER counted AFTER INSERT ON whole.child FOR EACH ROW UPDATE parent SET n = n + 1 WHERE id = NEW.p;
+CREATE TRIGGER audited AFTER INSERT ON child FOR EACH ROW PRECEDES counted INSERT INTO whole.audit SELECT n FROM parent;
+CREATE VIEW z AS SELECT id FROM parent; CREATE VIEW a AS SELECT id FROM z; CREATE FUNCTION total() RETURNS INT READS SQL DATA RETURN (SELECT SUM(n) FROM parent);
+CREATE EVENT nightly ON SCHEDULE EVERY 1 DAY DISABLE DO DELETE FROM audit;
+INSERT INTO parent () VALUES (); INSERT INTO child (p) VALUES (7), (7); DELETE FROM child WHERE id = 2;
+SQL
+dump() { mariadb-dump --no-defaults --socket "$work/node1/mariadb.sock" -uroot --routines --events --compact whole | sed -E 's/TRIGGER .* FOR EACH ROW//; s/NO_DIR_IN_CREATE,//'; }
+before=$(dump) gtid=$(status_of 1 applied)
+restore() { ddbnode restore-table "$node" "$@" --to-gtid "$gtid"; }
+expect 'to_parent: --foreign-keys restores it' restore whole.child
+expect '1 foreign key, 2 triggers' restore whole.child --as whole.again --foreign-keys --triggers
+expect $'3\n0,1,2\n0' new whole -e 'INSERT INTO again (p) VALUES (7); SELECT n FROM parent; SELECT GROUP_CONCAT(id) FROM audit; DELETE FROM parent; SELECT COUNT(*) FROM again'
+expect 'The foreign key to_parent' restore whole.child --as whole.orphans --foreign-keys
+# The copy's programs must not write to the live database.
+expect 'The trigger audited: it names the database whole' restore whole
+expect $'3\t7\t3' new -e 'INSERT INTO whole_restored.child (p) VALUES (7); SELECT whole_restored.total(), id, (SELECT COUNT(*) FROM whole.audit) FROM whole_restored.a'
+refuse 'never overwritten' restore whole --as whole
+new -e 'DROP DATABASE whole'
+restore whole --as whole
+[ "$(dump)" = "$before" ] || fail "the database differs: $(diff <(echo "$before") <(dump))"

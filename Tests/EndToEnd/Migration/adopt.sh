@@ -83,6 +83,7 @@ if [ ${#runner[@]} -eq 0 ]; then
 else
     expect 'password of root@localhost stops working' cat adopt.log
     expect 11.8 cat node1/mariadb/mariadb_upgrade_info
+    expect OFF stored 1 -e "SHOW VARIABLES LIKE 'innodb_snapshot_isolation'"
 fi
 stop_node
 refuse 'can no longer be undone' "${runner[@]}" ddbnode adopt --undo --data node1

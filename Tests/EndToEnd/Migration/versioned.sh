@@ -23,3 +23,5 @@ import cutover --yes >/dev/null
 expect 11.8 new -e 'SELECT VERSION()'
 sql="SELECT id, price, row_start, row_end > NOW(6) FROM shop.prices FOR SYSTEM_TIME ALL ORDER BY 3, 1; SELECT id, last FROM shop.spans; SHOW FULL COLUMNS FROM shop.spans LIKE 's'"
 diff <(old -e "$sql" | cut -f 1-4) <(stored 1 -e "$sql" | cut -f 1-4) || fail "the two sides differ"
+sql='SELECT @@innodb_snapshot_isolation, @@histogram_type; CREATE TABLE shop.later (s TEXT) CHARSET utf8mb4; SHOW FULL COLUMNS FROM shop.later'
+diff <(old -e "$sql" | cut -f 1-3) <(new -e "$sql" | cut -f 1-3) || fail "the cluster has the defaults of 11.8"

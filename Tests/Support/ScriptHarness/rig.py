@@ -80,8 +80,9 @@ class Service(Node):
 class Rig(Cluster):
     def __init__(self, home: Path, cgroups: Path, suite: str, packages: Path) -> None:
         super().__init__(home, {})
-        self.suite, self.packages = suite, packages
+        self.suite, self.packages, self.cgroups = suite, packages, cgroups
         node_layers, gateway_layers = self.install(clean_root(suite))
+        self.node_layers = node_layers
         self.hosts: dict[str, str] = {}
         # Without a MAC address of its own, the bridge takes a port's, and the name servers fall silent when that port leaves.
         steps = [f"netns attach {OUTSIDE} {os.getpid()}", f"netns add {SWITCH}"]
@@ -111,6 +112,11 @@ class Rig(Cluster):
             node = pool.submit(install_layer, self.home / "node-layer", clean, files, f"{INSTALL} ./node.deb; apt-get download mariadb-server")
             gateway = pool.submit(install_layer, self.home / "gateway-layer", clean, files, f"{former}; {INSTALL} ./gateway.deb mariadb-client-core")
             return node.result(), gateway.result()
+
+    def add_machine(self, name: str, number: int, layers: Sequence[Path]) -> Machine:
+        self.machines.append(machine := Machine(self.home, name, number, layers, self.cgroups, {}))
+        self.hosts[name] = machine.address
+        return machine
 
     def boot(self) -> None:
         with ThreadPoolExecutor() as pool:

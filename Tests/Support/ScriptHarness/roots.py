@@ -38,9 +38,9 @@ def mount_layers(target: Path, lower: Sequence[Path]) -> Path:
     return changes
 
 
-def install_layer(target: Path, clean: Path, files: dict[str, Path], script: str) -> list[Path]:
+def install_layer(target: Path, clean: Path, files: dict[str, Path], script: str, below: Sequence[Path] = ()) -> list[Path]:
     """Copies files into /root of a clean root, runs a script there that may use apt-get, and returns the layers of the result."""
-    changes = mount_layers(target, [clean])
+    changes = mount_layers(target, [*below, clean])
     for name, path in {"etc/hosts": Path("/etc/hosts"), "etc/resolv.conf": Path("/etc/resolv.conf"), **files}.items():
         shutil.copy(path, target / (name if "/" in name else f"root/{name}"))
     # An installed system has these updates, which often include a later MariaDB.
@@ -51,7 +51,7 @@ def install_layer(target: Path, clean: Path, files: dict[str, Path], script: str
     output("chroot", target, "env", "-u", "TMPDIR", "DEBIAN_FRONTEND=noninteractive", "sh", "-ec", f"cd /root; apt-get update; {script}")
     (target / "etc/machine-id").write_text("")
     output("umount", target)
-    return [changes, clean]
+    return [changes, *below, clean]
 
 
 if __name__ == "__main__":
