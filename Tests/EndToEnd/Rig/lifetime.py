@@ -69,13 +69,15 @@ class Shop:
         return {number for _, number, outcome in requests if outcome == "ok"}
 
 
-def take_over(rig: Rig, shop: Shop) -> float:
-    """Returns the time for which the application was down."""
-    rig.command("import", "start", *FROM)
+def allow_account(rig: Rig, shop: Shop) -> None:
     require("shop@localhost" in rig.command("import", "verify"), "verify does not name the local account")
     expect("1045", shop.machine, "mariadb -h127.0.0.1 -P3307 -ushop -pthe-password-of-shop", succeeds=False)
     wait("the gateway logs the login", lambda: "'shop'@'shop." in shop.machine.log("ddbnode").read_text())
     rig.command("gateway", "allow", "shop@localhost")
+
+
+def take_over(rig: Rig, shop: Shop) -> float:
+    """Returns the time for which the application was down."""
     began = shop.await_writes()
     with ThreadPoolExecutor() as pool:
         takeover = pool.submit(shop.machine.shell, "ddbnode gateway take-over >/root/take-over.log 2>&1 || cat /root/take-over.log")
@@ -92,11 +94,15 @@ def move_in(rig: Rig, shop: Shop) -> float:
     rig.services[0].machine.shell("umask 077; echo 'a password' >/root/source.password")
     require("shop@localhost" in rig.command("import", "check", *FROM), "the check does not name the local account")
     shop.machine.run("ddbnode", "join", rig.token("--gateway"), "--gateway", "--mysql-listen", "127.0.0.1:3307", "--mysql-socket", "off")
+    rig.command("import", "start", *FROM)
+    allow_account(rig, shop)
     first = take_over(rig, shop)
     rig.command("import", "revert", "--yes")
     shop.machine.run("ddbnode", "gateway", "take-over", "--undo")
     shop.await_writes()
     rig.command("import", "abort", "--yes")
+    # The source has received the copy of the account.
+    rig.command("import", "start", *FROM)
     second = take_over(rig, shop)
     # Both services must find their addresses again.
     shop.machine.run("systemctl", "restart", "mariadb", "ddbnode")
@@ -120,8 +126,9 @@ def apt(machine: Machine, *words: str) -> None:
 def upgrade_named_node(rig: Rig, archives: Path) -> Service:
     service = rig.services[int(re.findall(r"Next: On node (\d)", rig.command("upgrade"))[0]) - 1]
     service.stop()
-    for directory in ("etc/apt", "var/lib/apt", "var/cache/apt"):
-        output("cp", "-aT", archives / directory, service.machine.path(directory))
+    # The machine has no route to a mirror.
+    output("find", "etc/apt", "var/lib/apt", "var/cache/apt", "-type", "f", "-exec", "cp", "-p", "--parents", "-t", service.machine.root, "{}", "+",
+           cwd=archives)
     apt(service.machine, "dist-upgrade")
     return service.start()
 
