@@ -203,7 +203,7 @@ struct ExportCommand: ParsableCommand {
         try output.run { terminal in
             let candidates: [String] = [data.map { $0 + "/node.json" }, Installation.defaultConfigPath].compactMap(\.self)
             let file: String? = configPath(config) ?? candidates.first(where: FileIO.exists)
-            let source: SettingsSource = SettingsSource(file: file)
+            let source: SettingsSource = SettingsSource(file: file, environment: .current)
             guard let directory = data ?? source.loadValidParts().dataDirectory else {
                 throw CommandFailure("name the node with --config or --data", .usage)
             }

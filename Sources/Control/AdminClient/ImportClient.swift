@@ -114,7 +114,7 @@ package struct ImportClient {
         }
         let missing: [ImportFinding] = try findings(of: .allow(accounts: accounts, addresses: addresses))
         let summary: String =
-            "Logins from \(addresses.joined(separator: ", ")) now have the password and the privileges of \(accounts.joined(separator: ", "))."
+            "Logins from \(addresses.joined(separator: ", ")) now have the password and \(missing.isEmpty ? "the" : "the other") privileges of \(accounts.joined(separator: ", "))."
         terminal.result(
             lines(of: missing) + [summary, "These accounts are copies, so repeat this command after a change of the original."],
             json: .object([
@@ -201,9 +201,9 @@ package struct ImportClient {
         let deadline = ContinuousClock.now + .seconds(2)
         while ContinuousClock.now < deadline, (try? readStatus())?.problem == nil { SystemThread.pause(milliseconds: 200) }
         // `ddbnode gateway take-over` restarts the source now.
-let restarted: ContinuousClock.Instant = .now + Self.patience / 2
-return report(try wait { $0.problem?.isTransient != true || $0.hasSourceWrites || .now > restarted })
-}
+        let restarted: ContinuousClock.Instant = .now + Self.patience / 2
+        return report(try wait { $0.problem?.isTransient != true || $0.hasSourceWrites || .now > restarted })
+    }
 
     package func abort(isConfirmed: Bool) throws(CommandFailure) -> Int32 {
         let plan = "This drops the imported databases and accounts from the cluster. The source is not changed."

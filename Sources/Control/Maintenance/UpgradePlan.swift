@@ -108,6 +108,9 @@ package struct UpgradePlan: Equatable, Sendable {
             let names: [String] = nodes.filter { series[$0.id] == found }.map { "node \($0.id)\($0.isMaster ? " (master)" : "")" }
             return "MariaDB \(found): \(names.joined(separator: ", "))"
         }
+        standing += nodes.filter { $0.series == nil }.map {
+            "Node \($0.id) does not tell its series, which may have changed since the last verification."
+        }
         if let time = record.backedUpAt { standing.append("A base backup was restored in a drill at \(time.text).") }
         if let time = record.verifiedAt, record.verifiedSeries == series { standing.append("A verification found the nodes equal at \(time.text).") }
         if let origin = facts.origins[master.id], case let kept = series.values.max()?.changedDefaults(since: origin) ?? [], !kept.isEmpty {
@@ -141,11 +144,11 @@ package struct UpgradePlan: Equatable, Sendable {
             return next = ["When the applications work as they should, run ddbnode upgrade finish." + back]
         }
         if stage == .finished, let node = older.first { return next = installation(on: node, of: "MariaDB \(masterSeries)") }
-        if let node = nodes.first(where: { !$0.isWorking }) {
+        if stage == .unplanned, fallback == nil, older.contains(where: { $0.state == .applyFailed }) {
             isBlocked = true
-            let trouble: String = "Node \(node.id) \(node.problem ?? "is catching up")." + (node.ownProblems.isEmpty ? "" : " " + node.ownProblems)
-            return next = [trouble, "Run ddbnode upgrade again when it works."]
+            return next = ["Run ddbnode upgrade finish, and then upgrade the older nodes."]
         }
+        if let node = nodes.first(where: { !$0.isWorking }) { return awaitRepair(of: node) }
         switch stage {
         case .current: planStart()
         case .mixed: try planMixed(facts)
@@ -153,6 +156,12 @@ package struct UpgradePlan: Equatable, Sendable {
             if older.count == 1 { steps = [.verify, .choose(masterSeries), .awaitNewBackup] }
             next = ["Wait until the master has verified the nodes and returned its role to an older one, or run ddbnode upgrade revert."]
         }
+    }
+
+    private mutating func awaitRepair(of node: Member) {
+        isBlocked = true
+        let trouble: String = "Node \(node.id) \(node.problem ?? "is catching up")." + (node.ownProblems.isEmpty ? "" : " " + node.ownProblems)
+        next = [trouble, "Run ddbnode upgrade again when it works."]
     }
 
     private mutating func planStart() {
@@ -180,8 +189,12 @@ package struct UpgradePlan: Equatable, Sendable {
     }
 
     private mutating func planFinish() throws(Refusal) {
-        guard stage != .mixed, stage != .unplanned else { throw Refusal(reason: "the upgrade has not reached its switchover; run ddbnode upgrade") }
+        if stage == .current, let node = nodes.first(where: { $0.series == nil }) { return awaitRepair(of: node) }
+        guard stage != .mixed, stage != .unplanned || fallback == nil else {
+            throw Refusal(reason: "the upgrade has not reached its switchover; run ddbnode upgrade")
+        }
         if stage == .switched { steps = [.finish] }
+        if stage == .unplanned { steps = [.choose(masterSeries), .finish] }
         if let node = older.first { next = installation(on: node, of: "MariaDB \(masterSeries)") }
     }
 
@@ -192,6 +205,7 @@ package struct UpgradePlan: Equatable, Sendable {
                 "To take node \(node.id) back too, install \(masterSeries) there, and run ddbnode rebuild \(node.id).",
             ]
         }
+        if stage == .current, let node = nodes.first(where: { $0.series == nil }) { return awaitRepair(of: node) }
         guard stage == .switched || stage == .unplanned else {
             throw Refusal(
                 reason: stage == .finished ? "the way back has closed with ddbnode upgrade finish" : "no node has an older MariaDB than the master")

@@ -50,10 +50,11 @@ package struct Export {
         var notes: [String] = []
         do {
             let options: [ServerSetting] = settings.database.options.map { ServerSetting(name: $0.name, value: $0.value) }
+            let hasCrashed: Bool = FileIO.exists(database + "/mariadb.pid")
             let files: ExportedFiles = try ExportedFiles(programs, datadir: database, work: data, settings: options)
             defer { try? files.stop() }
             if !FileIO.exists(marker) {
-                try requireLastWrites(files)
+                try requireLastWrites(files, hasCrashed: hasCrashed)
                 try TextFile.replace(marker, with: try optionLines(options, files).map { $0 + "\n" }.joined())
             }
             let text: String = try TextFile.read(marker) ?? ""
@@ -73,7 +74,7 @@ package struct Export {
 
     /// Changes nothing. Returns the lock of the data directory.
     private func check(target: String, file: String) throws(CommandFailure) -> Int32 {
-        guard let state = (try? NodeDirectory.readStoredState(in: data))?.0, FileIO.exists(database + "/mysql") else {
+        guard (try? NodeDirectory.readStoredState(in: data)) != nil, FileIO.exists(database + "/mysql") else {
             throw CommandFailure(
                 FileIO.exists(marker)
                     ? "\(data) has been exported already" : "\(data) is not the data directory of a node with its own database, or is not readable",
@@ -83,7 +84,9 @@ package struct Export {
             throw CommandFailure("the node is running; stop the applications, then the slaves, and then the master")
         }
         guard let installed = programs.series(), (try? SeriesRecord.series(of: database)) ?? installed == installed else {
-            throw CommandFailure("nothing was changed, because this machine lacks the series of MariaDB with which the node has last run")
+            let needed: String = (try? SeriesRecord.series(of: database))?.description ?? "as it has last run"
+            throw CommandFailure(
+                "nothing was changed, because the node needs MariaDB \(needed); install it, or name its mariadbd in DDBNODE_DATABASE_PROGRAM")
         }
         guard !FileIO.exists(file) || FileIO.exists(marker) else { throw CommandFailure("\(file) exists already; give another with --defaults-file") }
         guard FileTree.isDirectory(TextFile.parentDirectory(of: file)) else {
@@ -96,17 +99,10 @@ package struct Export {
                     && stat(FileIO.exists(target) ? target : TextFile.parentDirectory(of: target), &places.1) == 0
                     && places.0.st_dev == places.1.st_dev
         else { throw CommandFailure("nothing was changed, because --datadir must be empty or missing, in a directory on the file system of \(data)") }
-        guard !FileIO.exists(marker) else { return lock }
-        // Only a node can decide the commits that were waiting for a quorum.
-        guard !FileIO.exists(database + "/mariadb.pid"), state.inDoubtWritesEnd == nil else {
-            throw CommandFailure(
-                "nothing was changed, because the database did not stop cleanly; start the cluster, stop the applications, then the slaves, and then the master"
-            )
-        }
         return lock
     }
 
-    private func requireLastWrites(_ files: ExportedFiles) throws {
+    private func requireLastWrites(_ files: ExportedFiles, hasCrashed: Bool) throws {
         guard !isForced, let state = try NodeDirectory.readStoredState(in: data)?.0 else { return }
         let advice: String = "stop the other nodes first, and export the one that was master last, or give --force"
         var members: [Member] = []
@@ -117,16 +113,26 @@ package struct Export {
             }
             throw CommandFailure("nothing was changed, because node \(member.id) still runs, and may have later writes; \(advice)")
         }
+        guard !hasCrashed || state.inDoubtWritesEnd != nil || members.count < 2 else {
+            throw CommandFailure(
+                "nothing was changed, because this node did not stop cleanly, so another may have taken over; start the cluster, and stop it again, or give --force"
+            )
+        }
         // A master that has lost its majority has become a slave, whose last transaction is its own.
         let writer: WriterID? = try files.appliedPosition().gtid?.writer
-        guard !state.wasMaster, writer == nil || writer != state.id.flatMap({ WriterID(epoch: state.hardState.epoch, node: $0) }) else { return }
+        guard !state.wasMaster, state.inDoubtWritesEnd == nil,
+            writer == nil || writer != state.id.flatMap({ WriterID(epoch: state.hardState.epoch, node: $0) })
+        else { return }
         throw CommandFailure("nothing was changed, because this node was a slave, and may lack the last writes; \(advice)")
     }
 
     /// Later lines override earlier ones, as on the node.
     private func optionLines(_ options: [ServerSetting], _ files: ExportedFiles) throws -> [String] {
-        let limit: ServerSetting = ServerSetting(name: "max_connections", value: "\(settings.limits.connectionsMax)")
-        var kept: [ServerSetting] = (try SeriesRecord.read(in: database)?.keptDefaults ?? []) + ServerSetting.applicationDefaults + [limit] + options
+        let limits: [ServerSetting] = [
+            ServerSetting(name: "max_connections", value: "\(settings.limits.connectionsMax)"),
+            ServerSetting(name: "bind_address", value: "127.0.0.1"),
+        ]
+        var kept: [ServerSetting] = (try SeriesRecord.read(in: database)?.keptDefaults ?? []) + ServerSetting.applicationDefaults + limits + options
         var notes: [String] = []
         let known: [String: String] = try OptionCheck.evaluate(kept, program: settings.database.serverProgramPath).values
         for (name, value) in try files.globals() {
@@ -142,8 +148,8 @@ package struct Export {
         if try files.requiresTLS(), programs.series() ?? ServerSeries(0, 0) < ServerSeries(11, 4) {
             notes.append("Some accounts require TLS, so add ssl_cert and ssl_key.")
         }
-        if settings.authentication == .none {
-            notes.append("The cluster has served clients without accounts, so create those that the applications use.")
+        if try !files.hasOwnAccounts() {
+            notes.append("The database has no accounts of yours, so create those that the applications use.")
         }
         return ["# These are the options and the global variables of the cluster \(settings.cluster.name)."]
             + notes.map { "# Note: " + $0.replacing("\n", with: "\\n") } + ["[mysqld]"] + kept.flatMap(\.optionFileLines)
@@ -152,6 +158,7 @@ package struct Export {
     /// Removes the node's files, and gives the rest to the user of a stock server.
     private func release(to target: String, optionFile: String) throws(CommandFailure) {
         SeriesRecord.remove(in: database)
+        FileIO.removeIfPresent(database + "/mariadb.pid")
         try? BackupUnpacker.removeSourceServerFiles(in: database)
         guard target == database || rename(database, target) == 0 else { throw CommandFailure("\(SystemError("rename \(database) to \(target)"))") }
         // The file is readable by all unless it has a secret.

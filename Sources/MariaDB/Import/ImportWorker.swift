@@ -52,11 +52,12 @@ package struct ImportWorker: Sendable {
             case .refuse(let reason): return .refused(reason)
             case .check(let source): return .findings(try check(source).all)
             case .allow(let accounts, let addresses, let isImporting):
-                guard addresses.allSatisfy({ NodeAddress(host: $0, port: 0).isNumeric && !GatewayLogins.isLocal($0) }) else {
-                    return .refused("a gateway's address must be numeric, and not a loopback address")
+                let hosts: [String] = addresses.compactMap(GatewayAccounts.host)
+                guard hosts.count == addresses.count else {
+                    return .refused("nothing was changed, because a gateway's address must be the IPv4 or IPv6 address of another machine")
                 }
                 return .findings(
-                    try GatewayAccounts(cluster: cluster, connection: cluster.connect(nil), isImporting: isImporting).allow(accounts, from: addresses)
+                    try GatewayAccounts(cluster: cluster, connection: cluster.connect(nil), isImporting: isImporting).allow(accounts, from: hosts)
                 )
             case .checkAndStart(let source):
                 let findings: Findings = try check(source)

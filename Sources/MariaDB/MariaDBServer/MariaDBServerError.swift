@@ -40,7 +40,7 @@ package enum MariaDBServerError: Error, Sendable, Equatable, CustomStringConvert
         case .startFailed(let how, let lines): "mariadbd does not start: it \(how)" + Self.logTailMessage(lines)
         case .stopFailed(let how, let lines): "mariadbd did not stop cleanly: it \(how)" + Self.logTailMessage(lines)
         case .newerFiles(let files, let installed):
-            "the database's files are of MariaDB \(files), and this machine has \(installed), which would damage them; install \(files) again"
+            "the database's files are of MariaDB \(files), and this machine has \(installed), which would damage them; install \(files) again, or rebuild this node from one with \(installed)"
         case .damagedSeriesRecord(let path): "\(path) is damaged; copy it from another node with the same series of MariaDB"
         case .upgradeFailed(let program, let how, let log, let lines):
             "the database's files were not upgraded, and the next start tries again: \(program) \(how), and its output is in \(log)"

@@ -2,12 +2,14 @@ package import BlockingClient
 package import ClusterModel
 import LocalDatabase
 package import MariaDBServer
+import SystemIO
 
 /// The work that `ddbnode export` does on a stopped node's database, on a scratch server.
 package struct ExportedFiles {
     private static let ownAccountsSQL: String = """
         SELECT User, Host FROM mysql.global_priv WHERE LEFT(User, 8) = 'ddbnode_' OR User IN ('import_accounts', 'import_reverse')
         """
+    private static let options: [String] = ["--skip-grant-tables", "--innodb-buffer-pool-size=128M"]
     private static let definersSQL: String = """
         SELECT definer FROM mysql.event UNION SELECT definer FROM mysql.proc UNION SELECT DEFINER FROM information_schema.TRIGGERS \
         UNION SELECT DEFINER FROM information_schema.VIEWS
@@ -18,9 +20,16 @@ package struct ExportedFiles {
 
     /// - Parameter work: a private directory.
     package init(_ programs: MariaDBPrograms, datadir: String, work: String, settings: [ServerSetting]) throws(OperationFailure) {
+        // A master that has lost its quorum kills its database. The binlog decides the commits that were waiting, as on any server.
+        if FileIO.exists(datadir + "/mariadb.pid") {
+            try OperationFailure.catching { () throws(MariaDBServerError) in
+                let binlog: [String] = ["--log-bin=\(datadir)/binlog", "--log-bin-index=\(datadir)/binlog.index"]
+                try ScratchServer(programs, datadir: datadir, work: work, settings: settings, options: Self.options + binlog).stop()
+            }
+        }
         server = try OperationFailure.catching { () throws(MariaDBServerError) in
             try ScratchServer(
-                programs, datadir: datadir, work: work, settings: settings, options: ["--skip-grant-tables", "--innodb-buffer-pool-size=128M"])
+                programs, datadir: datadir, work: work, settings: settings, options: Self.options)
         }
         connection = try .forLoading(socket: server.socket, name: "the node's database", user: "root", password: "")
     }
@@ -28,6 +37,12 @@ package struct ExportedFiles {
     /// The last transaction that the database has applied as a slave.
     package func appliedPosition() throws(OperationFailure) -> Position {
         Position(list: try connection.textValue("SELECT @@GLOBAL.gtid_slave_pos")) ?? .start
+    }
+
+    package func hasOwnAccounts() throws(OperationFailure) -> Bool {
+        try connection.textColumn("SELECT User FROM mysql.user WHERE is_role = 'N'").contains {
+            !$0.hasPrefix("ddbnode_") && !["", "root", "mysql", "mariadb.sys"].contains($0)
+        }
     }
 
     package func requiresTLS() throws(OperationFailure) -> Bool {

@@ -80,8 +80,8 @@ struct RestoredObjects {
         }
         let taken: [String] = try live.textColumn("SELECT TRIGGER_NAME FROM information_schema.TRIGGERS WHERE TRIGGER_SCHEMA = \(database)")
         for trigger in listed where trigger.triggerTable == original.table {
-            guard addsTriggers else {
-                omit("The trigger \(trigger.name)", because: "--triggers restores it")
+            guard addsTriggers, !isMoved else {
+                omit("The trigger \(trigger.name)", because: isMoved ? "it would look for its tables in another database" : "--triggers restores it")
                 continue
             }
             try create(trigger, as: Self.freeName(trigger.name, among: taken), on: copy.table)
@@ -179,10 +179,11 @@ struct RestoredObjects {
         if found.kind == .event { omit("The status of the event \(found.name)", because: "it is disabled, so that it cannot repeat an accident") }
     }
 
-    /// A string can have dynamic SQL, so any text counts in which a dot follows the name.
+    /// A string can have dynamic SQL, so any text counts in which a dot or a comment follows the name.
     private static func mentions(_ sql: [UInt8], database: String) -> Bool {
         let text: String = String(decoding: sql, as: UTF8.self).lowercased().filter { !$0.isWhitespace && !"`\"".contains($0) }
-        return text.contains(database.lowercased().filter { !$0.isWhitespace && !"`\"".contains($0) } + ".")
+        let name: String = database.lowercased().filter { !$0.isWhitespace && !"`\"".contains($0) }
+        return [".", "/*", "*/", "--", "#"].contains { text.contains(name + $0) }
             || !database.allSatisfy(\.isASCII) && String(validating: sql, as: UTF8.self) == nil
     }
 

@@ -9,6 +9,8 @@ package struct TableRestore: Sendable {
     /// Other engines keep their rows in memory, in other tables or on other servers.
     private static let storingEngines: Set<String> = ["InnoDB", "MyISAM", "Aria", "ARCHIVE", "CSV"]
 
+    private static let partialName: String = "ddbnode_partial_restore"
+
     private let request: TableRestoreRequest
 
     package init(_ request: TableRestoreRequest) { self.request = request }
@@ -79,13 +81,17 @@ package struct TableRestore: Sendable {
         _ database: String, _ restored: RestoredDatabase, _ scratch: BlockingConnection, _ live: BlockingConnection, _ objects: inout RestoredObjects,
         _ progress: Progress
     ) throws(OperationFailure) -> Int {
+        guard !Table.systemDatabases.contains(database) else { throw OperationFailure("only a restore of the cluster brings back a system database") }
         guard objects.hasDatabase else {
             throw OperationFailure("the database \(Quoting.identifier(database)) did not exist at \(restored.position)")
         }
         var rowCount: Int = 0
         do throws(OperationFailure) {
             try objects.createDatabaseAndSequences()
-            let tables: [Table] = try Table.all(in: database, on: scratch)
+            if try Table.named(database: database, name: Self.partialName, on: scratch) != nil {
+                objects.omit("The table \(Self.partialName)", because: "it is the rest of an unfinished restore")
+            }
+            let tables: [Table] = try Table.all(in: database, on: scratch).filter { $0.name != Self.partialName }
             for (index, table) in tables.enumerated() {
                 let name: QualifiedName = QualifiedName(database: copy.database, table: table.name)
                 if let reason = Self.lackOfRows(table, in: restored) {
@@ -110,7 +116,7 @@ package struct TableRestore: Sendable {
         var table: Table = found
         // The copy computes these columns again, so they are not compared.
         table.zonedColumns = []
-        let partial: String = QualifiedName(database: name.database, table: "ddbnode_partial_restore").quoted
+        let partial: String = QualifiedName(database: name.database, table: Self.partialName).quoted
         try live.run("DROP TABLE IF EXISTS \(partial)")
         try live.run(bytes: definition.statement(named: partial))
         do throws(OperationFailure) {

@@ -71,6 +71,7 @@ CREATE VIEW z AS SELECT id FROM parent; CREATE VIEW a AS SELECT id FROM z; CREAT
 CREATE EVENT nightly ON SCHEDULE EVERY 1 DAY DISABLE DO DELETE FROM audit;
 INSERT INTO parent () VALUES (); INSERT INTO child (p) VALUES (7), (7); DELETE FROM child WHERE id = 2;
 SQL
+new --comments -e 'CREATE PROCEDURE whole.sly() DELETE FROM whole/* x */.audit'
 dump() { mariadb-dump --no-defaults --socket "$work/node1/mariadb.sock" -uroot --routines --events --compact whole | sed -E 's/TRIGGER .* FOR EACH ROW//; s/NO_DIR_IN_CREATE,//'; }
 before=$(dump) gtid=$(status_of 1 applied)
 restore() { ddbnode restore-table "$node" "$@" --to-gtid "$gtid"; }
@@ -81,6 +82,7 @@ expect 'The foreign key to_parent' restore whole.child --as whole.orphans --fore
 # The copy's programs must not write to the live database.
 expect 'The trigger audited: it names the database whole' restore whole
 expect $'3\t7\t3' new -e 'INSERT INTO whole_restored.child (p) VALUES (7); SELECT whole_restored.total(), id, (SELECT COUNT(*) FROM whole.audit) FROM whole_restored.a'
+refuse 'does not exist' new -e 'CALL whole_restored.sly()'
 refuse 'never overwritten' restore whole --as whole
 new -e 'DROP DATABASE whole'
 restore whole --as whole

@@ -6,12 +6,13 @@ source "$(dirname "$0")/support.sh"
 start_cluster
 sed '/^CREATE DATABASE `it/,$d' "$root/Tests/EndToEnd/Migration/source.sql" | new
 new -e "CREATE ROLE reader; CREATE USER leaver@localhost IDENTIFIED BY 'leaver secret'; GRANT ALL ON shop.* TO leaver@localhost"
+ddbnode console "$work/node1" -e 'CREATE ROLE operated' >/dev/null
 ddbnode config set "$node" database.options.max_allowed_packet 48M >/dev/null
 new -e "SET GLOBAL lc_time_names = 'de_DE'; CREATE EVENT shop.yearly ON SCHEDULE EVERY 1 YEAR STARTS '2037-01-01' DO DO 1"
 new -e "SET GLOBAL sql_mode = 'ANSI_QUOTES', time_zone = '+05:00', character_set_server = latin1, long_query_time = 0.5, max_allowed_packet = 50331648 + 1024"
 # These are paths, a session's character sets, or the node's choices for replication, its listener and its files.
 own='dir|file|socket|^(character_set|collation)_(client|connection|database|results)|binlog|log_bin|relay|slave|gtid|^rpl_|^version$'
-own+='|ssl|back_log|host_cache|max_connect|proxy|cache_instances|autoextend|dump_pct'
+own+='|bind_address|ssl|back_log|host_cache|max_connect|proxy|cache_instances|autoextend|dump_pct'
 variables="SELECT * FROM information_schema.GLOBAL_VARIABLES WHERE VARIABLE_NAME NOT RLIKE '$own' ORDER BY 1"
 dump() { mariadb-dump --no-defaults --socket "$1" -uroot --routines --events --compact --databases shop; }
 refuse 'the node is running' ddbnode export --data node1 --yes
@@ -20,6 +21,7 @@ new -e 'CREATE TABLE shop.last (i INT PRIMARY KEY)'
 stored 1 -e "$variables" >variables
 dump node1/mariadb.sock >expected.sql
 stop TERM 2
+eventually 60 grep -q 'no longer master' node1.log
 stop TERM 1
 
 refuse 'may lack' ddbnode export --data node3 --yes
@@ -36,7 +38,7 @@ eventually 90 old -e 'DO 1'
 diff expected.sql <(dump old.sock) || fail "the stock server has other data"
 diff variables <(old -e "$variables") || fail "the stock server has other variables"
 expect last old -uleaver -p'leaver secret' shop -e 'SHOW TABLES'
-old -e 'GRANT reader TO leaver@localhost'
+old -e 'GRANT reader TO leaver@localhost; GRANT operated TO leaver@localhost'
 # The definer of the views stays, and is locked.
 left=$(old -e "SHOW DATABASES; SELECT User FROM mysql.global_priv WHERE User <> 'ddbnode_client' OR Priv NOT LIKE '%locked\":true%'" | grep ddbnode || true)
 [ -z "$left" ] || fail "the stock server has objects of the node: $left"

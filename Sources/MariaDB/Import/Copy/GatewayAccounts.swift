@@ -1,6 +1,7 @@
 import AdminAPI
 import BlockingClient
 import ClusterModel
+import Glibc
 
 /// `ddbnode gateway allow`: copies local accounts to the addresses of gateways. The originals stay, as definers and for the way back.
 struct GatewayAccounts {
@@ -8,6 +9,19 @@ struct GatewayAccounts {
     let connection: BlockingConnection
     /// During an import, only its own account may grant the roles.
     let isImporting: Bool
+
+    /// Returns an address as the server spells it. Nil for anything but one machine's address, because the server reads other texts as patterns.
+    static func host(_ address: String) -> String? {
+        var bytes: [UInt8] = [UInt8](repeating: 0, count: 16)
+        var text: [CChar] = [CChar](repeating: 0, count: Int(INET6_ADDRSTRLEN))
+        let family: Int32 = address.contains(":") ? AF_INET6 : AF_INET
+        guard inet_pton(family, address, &bytes) == 1, bytes.contains(where: { $0 != 0 }),
+            inet_ntop(family, bytes, &text, socklen_t(text.count)) != nil
+        else { return nil }
+        let spelled: String = String(decoding: text.prefix { $0 != 0 }.map { UInt8(bitPattern: $0) }, as: UTF8.self)
+        if family == AF_INET6, spelled.contains(".") { return spelled.split(separator: ":").last.flatMap { host(String($0)) } }
+        return GatewayLogins.isLocal(spelled) ? nil : spelled
+    }
 
     /// Nothing is changed unless every name is that of one local account. Returns the grants that a copy lacks.
     ///
@@ -22,7 +36,7 @@ struct GatewayAccounts {
             guard let account = found.first, found.count == 1, originals.updateValue(account, forKey: account.user) == nil else {
                 let listed: String = local.prefix(20).map(\.plainName).joined(separator: ", ")
                 throw OperationFailure(
-                    "nothing was changed; name one local account for each user, instead of \(name). "
+                    "nothing was changed, because \(name) does not name exactly one local account of a further user. "
                         + (local.isEmpty ? "The cluster has none." : "The cluster has \(listed)."))
             }
             guard account.plugin != "unix_socket" else {
@@ -74,8 +88,18 @@ struct GatewayAccounts {
         if let refusal = try AccountCopy.refusal(of: login, on: target) {
             throw OperationFailure("the cluster refuses \(name) with error \(refusal.number)")
         }
+        // Only a role's administrators may grant it, and the node is none of them.
+        let copiesRoles: Bool = !isImporting && original.grants.contains { $0.kind == .role }
+        if copiesRoles {
+            let (user, host): (String, String) = (Quoting.stringLiteral(original.user), Quoting.stringLiteral(original.host))
+            try target.run(
+                "REPLACE INTO mysql.roles_mapping SELECT \(Quoting.stringLiteral(address)), User, Role, Admin_option FROM mysql.roles_mapping WHERE User = \(user) AND Host = \(host)",
+                "FLUSH PRIVILEGES")
+        }
         var findings: [ImportFinding] = []
-        for grant in original.grants.filter({ $0.kind != .defaultRole }) + original.grants.filter({ $0.kind == .defaultRole }) {
+        for grant in original.grants.filter({ $0.kind != .defaultRole && !(copiesRoles && $0.kind == .role) })
+            + original.grants.filter({ $0.kind == .defaultRole })
+        {
             guard let refusal = try AccountCopy.refusal(of: [grant.grantSQL(to: name)], on: target) else { continue }
             findings.append(
                 ImportFinding(

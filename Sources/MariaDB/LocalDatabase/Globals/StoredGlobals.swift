@@ -101,7 +101,11 @@ package struct StoredGlobals: Equatable {
         return values.compactMap { name, value in
             // Another version of MariaDB may lack the variable.
             guard name != Self.schedulerVariable, let variable = atStart[name] else { return nil }
-            let literal = value.map { variable.isNumeric && Double($0) != nil ? $0 : Quoting.stringLiteral($0) } ?? "NULL"
+            // The server lists NULL as an empty text.
+            let literal =
+                value.flatMap { name == "character_set_results" && $0.isEmpty ? nil : $0 }.map {
+                    variable.isNumeric && Double($0) != nil ? $0 : Quoting.stringLiteral($0)
+                } ?? "NULL"
             return (name, "SET GLOBAL \(Quoting.identifier(name))=\(literal)")
         }
     }

@@ -71,6 +71,9 @@ struct UpgradePlanTests {
         #expect(try plan(.advance, switched, choose).isWayBackOpen == false)
         #expect(throws: OperationPlan.Refusal.self) { try plan(.revert, switched, choose) }
         #expect(try plan(.finish, switched, choose).steps == [.finish])
+        #expect(try plan(.finish, switched).steps == [.choose(Self.new), .finish])
+        (switched.members[0].state, switched.members[0].databaseVersion) = (nil, "")
+        #expect(try plan(.finish, switched).isBlocked)
     }
 
     @Test func `a switchover stays within the master's series if it can`() throws {
