@@ -109,7 +109,7 @@ let product: [Target] = [
         ]),
     .plugin(name: "BuildCommit", capability: .buildTool(), path: "Sources/Node/BuildCommit"),
 
-    pure("Sources/Control/AdminAPI", ["ClusterModel", "JSONCoding"]),
+    pure("Sources/Control/AdminAPI", ["ClusterModel", "JSONCoding", "Telemetry"]),
     module("Sources/Control/AdminService", ["AdminAPI", "Authentication", "ClusterModel", "EventLoop", "NodeCore", "NodeLogging"]),
     module(
         "Sources/Control/AdminClient",
@@ -131,13 +131,13 @@ let product: [Target] = [
         "Sources/Control/HTTPFrontEnd",
         [
             "AdminAPI", "AdminService", "Authentication", "ClusterModel", "EventLoop", "HTTPProtocol", "JSONCoding", "Monitoring", "NodeConfig",
-            "NodeCore", "SessionRuntime", "SystemIO", "TLS", "Telemetry",
-        ], resources: [.embedInCode("Dashboard/dashboard.html"), .embedInCode("Dashboard/dashboard.js")]),
+            "NodeCore", "NodeLogging", "SessionRuntime", "SystemIO", "TLS", "Telemetry",
+        ], resources: [.embedInCode("Dashboard/dashboard.html"), .embedInCode("Dashboard/dashboard.js"), .embedInCode("Dashboard/activity.js")]),
     module(
         "Sources/Control/Monitoring",
         [
-            "ClusterModel", "Consensus", "DataDirectory", "EventLoop", "JSONCoding", "LocalDatabase", "MariaDBServer", "NodeConfig", "NodeCore",
-            "NodeLogging", "PeerProtocol", "PeerTransport", "Replication", "SessionRuntime", "SystemIO", "Telemetry",
+            "ClusterModel", "Consensus", "DataDirectory", "Digests", "EventLoop", "JSONCoding", "LocalDatabase", "MariaDBServer", "NodeConfig",
+            "NodeCore", "NodeLogging", "PeerProtocol", "PeerTransport", "Replication", "SessionRuntime", "SystemIO", "Telemetry",
         ]),
     module(
         "Sources/Control/ConsistencyCheck",
@@ -243,8 +243,8 @@ let product: [Target] = [
     module(
         "Sources/Storage/BackupRepository",
         [
-            "AdminAPI", "BinlogFormat", "BlockingClient", "CCurl", "CZstd", "ClusterModel", "Digests", "JSONCoding", "NodeConfig", "StatementGate",
-            "SystemIO",
+            "AdminAPI", "BinlogFormat", "BlockingClient", "CCurl", "CZstd", "ClusterModel", "Digests", "JSONCoding", "NodeConfig", "NodeLogging",
+            "StatementGate", "SystemIO",
         ]),
     module(
         "Sources/Cluster/Backup",
@@ -412,7 +412,7 @@ let testTargets: [Target] = [
     tests("Tests/Unit/Sessions/StatementGateTests", ["ClusterModel", "StatementGate"]),
     tests(
         "Tests/Unit/Storage/BackupRepositoryTests",
-        ["BackupRepository", "BinlogFormat", "BlockingClient", "ClusterModel", "Digests", "NodeConfig", "StatementGate"],
+        ["BackupRepository", "BinlogFormat", "BlockingClient", "ClusterModel", "Digests", "NodeConfig", "NodeLogging", "StatementGate"],
         exclude: ["Golden"]),
     tests("Tests/Unit/Tools/CampaignTests", ["CampaignCore"]),
     tests("Tests/Unit/Tools/LoadGeneratorTests", ["LoadGeneratorCore"]),

@@ -3,7 +3,7 @@
 set -euo pipefail
 source "$(dirname "$0")/lib/common.sh"
 
-default_parts='backup:manual backup:stores-access migration:manual migration:adopt migration:accounts migration:export'
+default_parts='backup:manual backup:stores-access migration:manual migration:adopt migration:accounts migration:export activity:top'
 # The unit and component suites that try thousands of generated inputs, or start many servers.
 exhaustive='Simulation|BrokenRule|Fuzz|HostilePackets|Packet|StandingDecision|WholeGroups|Archive|JournalDamage'
 exhaustive+='|Snapshot|PrivateServer|ServerProblem|LocalBinlogServer|BinlogReader'
@@ -32,6 +32,7 @@ The default tiers run every feature end to end at least once:
   backup      backups to a directory and to MinIO, under faults, and restores; backup:PART runs one part
   migration   imports from MariaDB, Galera and MySQL, also under kills, and adoptions; migration:PART runs one part
   upgrade     the data directories of released commits, and a rolling upgrade under writes; upgrade:latest takes only the latest release
+  activity    ddbnode top through five incidents, and an ALTER behind open transactions; activity:PART runs one part
   series      upgrades from MariaDB 10.11 to 11.8; series:PART runs one part; needs root
   rig         the package under systemd, with DNS names and a gateway, on MariaDB 10.11 and 11.8; rig:short is its short form; needs root
   suite       some of MariaDB's own test files on a cluster and on a plain server, which must answer alike
@@ -215,7 +216,7 @@ capture() {
 
 watching() {
     say "== watching"
-    DDBNODE=$root/.build/debug/ddbnode scripts/test/monitoring.sh metrics faults haproxy --minutes 0 --fault lag --fault failover --kills 1
+    DDBNODE=$root/.build/debug/ddbnode scripts/test/monitoring.sh metrics faults haproxy slowness --minutes 0 --fault lag --fault failover --kills 1
 }
 
 part() {
@@ -231,7 +232,7 @@ part() {
         unit | component) targets "$1" "^($(test_targets "${1^}" | paste -sd'|'))\\." "$slow" ;;
         unit:* | component:*) targets "$1" "^${1#*:}Tests\\." "$slow" ;;
         exhaustive) targets "$1" "$slow|^($(test_targets Unit/Tools | paste -sd'|'))\\." '' ;;
-        upgrade | upgrade:* | series | series:*) report "$1" 4 ;;
+        upgrade | upgrade:* | series | series:* | activity | activity:*) report "$1" 4 ;;
         backup | migration) say "== $1"; DDBNODE=$root/.build/debug/ddbnode "scripts/test/$1.sh" ;;
         backup:* | migration:*) report "$1" 1 ;;
         deployment) say "== deployment"; scripts/test/deployment.sh ;;
@@ -291,7 +292,7 @@ in_memory() {
 
 cd "$root"
 default="lint unit component smoke $default_parts"
-all='lint unit component smoke exhaustive cluster long faults applications generated backup migration upgrade series rig suite drivers capture benchmark options 11.8 release'
+all='lint unit component smoke exhaustive cluster long faults applications generated backup migration upgrade series activity rig suite drivers capture benchmark options 11.8 release'
 all+=' deployment watching fuzz'
 misused() { printf 'test.sh: %s\n\n' "$1" >&2; usage >&2; exit 2; }
 tiers= server= pattern= long_suites= may_skip=yes
@@ -310,7 +311,7 @@ while [ $# -gt 0 ]; do
             find Tests/Cluster -name '*.swift' -exec sed -sn '/^extension LongTier {/,/^}/p' {} + | grep -F "struct ${1#*:} " >/dev/null ||
                 misused "no suite ${1#*:} extends LongTier"
             tiers+=" long:" long_suites+=${long_suites:+|}${1#*:} ;;
-        backup:?* | migration:?* | generated:?* | series:?* | upgrade:latest | rig:short) tiers+=" $1" ;;
+        backup:?* | migration:?* | generated:?* | series:?* | activity:?* | upgrade:latest | rig:short) tiers+=" $1" ;;
         *) [[ " $all " == *" $1 "* ]] || misused "there is no tier $1"; tiers+=" $1" ;;
     esac
     shift
@@ -328,7 +329,7 @@ for name in $tiers; do
         lint | smoke | cluster | long | long: | 11.8 | release) ;;
         unit | component | exhaustive | unit:* | component:* | only) compiled+=("$server$name") ;;
         # These measure times or use all cores.
-        backup | migration | backup:faults* | backup:speed | backup:stores-outage | backup:stores-idle | backup:stores-day | migration:faults | deployment | rig* | applications | watching | fuzz) alone+=("$name") ;;
+        backup | migration | backup:faults* | backup:speed | backup:stores-outage | backup:stores-idle | backup:stores-day | migration:faults | activity | activity:alter | deployment | rig* | applications | watching | fuzz) alone+=("$name") ;;
         *) scripted+=("$name") ;;
     esac
     case $name in
@@ -358,7 +359,7 @@ passed=() failed=() skipped=() scratch=$(mktemp -d)
 trap 'end_children $$; rm -rf "$scratch"' EXIT
 # The linter runs while the build fetches and plans.
 if wants lint; then mkdir -p .build; begin lint; fi
-if [ ${#scripted[@]} -gt 0 ] || [[ ${alone[*]} =~ applications|watching|migration|backup || $selection =~ ClusterTests|\ all ]]; then say "== build"; build ddbnode; fi
+if [ ${#scripted[@]} -gt 0 ] || [[ ${alone[*]} =~ applications|watching|activity|migration|backup || $selection =~ ClusterTests|\ all ]]; then say "== build"; build ddbnode; fi
 if wants faults; then build campaign; fi
 if wants suite; then build suite; fi
 if wants benchmark; then build loadgen; fi

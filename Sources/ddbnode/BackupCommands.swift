@@ -8,6 +8,7 @@ import ClusterModel
 import Glibc
 import JSONCoding
 import NodeConfig
+import NodeLogging
 import Provisioning
 import Restore
 import SystemIO
@@ -377,9 +378,7 @@ struct LogCommand: ParsableCommand {
                 throw ValidationError("--kind must be one of \(Self.kinds.joined(separator: ", ")).")
             }
             guard limit > 0 else { throw ValidationError("--limit must be at least 1.") }
-            let start = try since.map {
-                try BackupSettings.milliseconds(in: $0).map { Moment(seconds: Moment.now.seconds - $0 / 1000) } ?? parseMoment($0)
-            }
+            let start = try since.map(parseMomentOrAge)
             let query: LogQuery = LogQuery(
                 table: try table.map(parseTableName)?.description, kind: kind?.lowercased(), since: start, limit: Int(limit))
             try cluster.run(at: node) { client, terminal in
@@ -388,4 +387,9 @@ struct LogCommand: ParsableCommand {
             }
         }
     }
+}
+
+/// It also reads a duration alone, such as `90m`, as that long ago.
+func parseMomentOrAge(_ text: String) throws -> Moment {
+    try BackupSettings.milliseconds(in: text).map { Moment(seconds: Moment.now.seconds - $0 / 1000) } ?? parseMoment(text)
 }

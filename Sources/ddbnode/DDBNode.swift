@@ -69,7 +69,8 @@ struct DDBNode: ParsableCommand {
             CommandGroup(
                 name: "Inspection",
                 subcommands: [
-                    StatusCommand.self, DoctorCommand.self, HistoryCommand.self, SettingsCommand.self, VerifyCommand.self, ConsoleCommand.self,
+                    StatusCommand.self, TopCommand.self, DoctorCommand.self, HistoryCommand.self, SettingsCommand.self, VerifyCommand.self,
+                    ConsoleCommand.self,
                 ]),
             CommandGroup(
                 name: "Maintenance",

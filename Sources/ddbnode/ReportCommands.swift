@@ -1,6 +1,7 @@
 import AdminClient
 import ArgumentParser
 import ClusterModel
+import NodeLogging
 
 struct StatusCommand: ParsableCommand {
     static let configuration: CommandConfiguration = CommandConfiguration(
@@ -48,6 +49,36 @@ struct HistoryCommand: ParsableCommand {
     func run() throws {
         try cluster.run(at: node) { client, terminal in
             try ClusterReports(client, terminal).history(limit: Int(limit))
+            return 0
+        }
+    }
+}
+
+struct TopCommand: ParsableCommand {
+    static let configuration: CommandConfiguration = CommandConfiguration(
+        commandName: "top", abstract: "Show what runs and waits now, or where the time of a period went.",
+        discussion: """
+            Without --since, the command shows each running statement, what it waits for, and who blocks it. On a terminal it repeats that until you press Ctrl-C. \
+            With --since, it shows the most expensive statements of that period, with the causes of their time and their plans. The history covers seven days.
+            """)
+
+    @Argument(help: ClusterOptions.nodeHelp, transform: parseEndpoint) var node: NodeEndpoint?
+    @Option(help: ArgumentHelp("Begin at this time, or this long ago, such as 2h.", valueName: "time"), transform: parseMomentOrAge) var since:
+        Moment?
+    @Option(help: ArgumentHelp("End at this time, or this long ago (default: now).", valueName: "time"), transform: parseMomentOrAge) var until:
+        Moment?
+    @OptionGroup var cluster: ClusterOptions
+
+    func run() throws {
+        guard until == nil || since != nil else { throw ValidationError("--until needs --since.") }
+        let end: Moment = until ?? Moment(seconds: Moment.now.seconds + 1)
+        guard since.map({ $0 < end }) != false else { throw ValidationError("--since must be before --until, and in the past.") }
+        try cluster.run(at: node) { client, terminal in
+            if let since {
+                try TopClient(client, terminal).showPeriod(since: since, until: end)
+            } else {
+                try TopClient(client, terminal).showPresent()
+            }
             return 0
         }
     }

@@ -11,16 +11,16 @@ from collections.abc import Callable, Iterator
 
 from ScriptHarness.checks import CheckError
 
-from . import admin, apply, archive, breaks, direct, housekeeping, imports, kills, logins, replay, variables
+from . import admin, apply, archive, breaks, ddl, direct, housekeeping, imports, kills, logins, replay, variables
 from .testbed import ServerCrashError
 
 ORACLES: dict[str, Callable[[str, int], str]] = {
     "apply": apply.run, "replay": replay.run, "admin": admin.run, "breaks": breaks.run, "archive": archive.run, "import": imports.run,
-    "direct": direct.run, "logins": logins.run, "housekeeping": housekeeping.run, "variables": variables.run}
+    "direct": direct.run, "logins": logins.run, "housekeeping": housekeeping.run, "variables": variables.run, "ddl": ddl.run}
 # In release 0.2.0, these seeds find a crash in a merged cascade (apply 7), a slave that an XA transaction stops (apply 2), and an upsert that is
 # replayed onto other rows (replay 32). After changing the generator, check that they still do.
 DEFAULT_SEEDS = {"apply": [7, 2], "replay": [32], "admin": [1], "breaks": [1], "archive": [1], "import": [1], "direct": [1], "logins": [1],
-                 "housekeeping": [1], "variables": [1]}
+                 "housekeeping": [1], "variables": [1], "ddl": [1]}
 
 
 def parse_arguments() -> argparse.Namespace:

@@ -3,7 +3,7 @@
 set -euo pipefail
 source "$(dirname "$0")/../lib/common.sh"
 
-export PYTHONPATH=$root/Tests:$root/Tests/Support
+export PYTHONPATH=$root/Tests:$root/Tests/Support:$root/Tests/EndToEnd
 case " $* " in *" --help "* | *" -h "*) exec python3 -B "$root/Tests/EndToEnd/Monitoring/run.py" --help ;; esac
 packages+=(python3 iproute2 prometheus chromium fonts-dejavu-core haproxy sysbench)
 # Later releases of Debian have it apart.

@@ -21,7 +21,8 @@ The short form:
 --long adds:
   applications   WordPress and MediaWiki, while each machine is powered off as the master
   frameworks     Django, SQLAlchemy and rsyslog through 30 kills, 10 switchovers and a minute without a master; without --long: 3, 1 and 20 s
-  percona        the manual's commands for pt-online-schema-change
+  percona        the manual's commands for pt-online-schema-change, also through a power failure of the master
+  incidents      ddbnode top names five causes of slowness after a failover
   firewall       join and doctor find a node port that is closed in one direction
   operations     the package's files, its upgrade and removal, the watchdog, backups, rotations, a new machine and a second site
   upgrade        a rolling upgrade from the latest release, and a restore of the archive that both have written
@@ -47,7 +48,7 @@ TEXT
 misused() { printf 'rig.sh: %s\n\n' "$1" >&2; usage >&2; exit 2; }
 
 short=(sandbox logins names mysqltest drivers replay faults restore)
-long=(sandbox logins names mysqltest drivers replay faults applications frameworks percona restore firewall operations upgrade keepalived distance)
+long=(sandbox logins names mysqltest drivers replay faults applications frameworks percona incidents restore firewall operations upgrade keepalived distance)
 form=short suite=bookworm commit='' scenarios=()
 while [ $# -gt 0 ]; do
     case $1 in
@@ -69,6 +70,7 @@ packages+=(python3 git iproute2 systemd-container debootstrap curl)
 if wants applications; then packages+=(php-cli php-mysql php-xml php-mbstring php-intl php-gd php-getid3); fi
 if wants frameworks; then packages+=(python3-dev python3-venv gcc libestr0 libfastjson4); fi
 if wants keepalived; then packages+=(keepalived); fi
+if wants incidents; then packages+=(strace); fi
 if wants percona; then packages+=(percona-toolkit); fi
 install_packages
 unpacked=$root/.build/compatibility/packages

@@ -247,6 +247,16 @@ tests:
             exp_annotations: {summary: "Statements wait for database connections; .sessions shows which sessions hold them."}
   - interval: 5s
     input_series:
+      - {series: 'ddbnode_blocking_seconds{job="ddbnode",instance="a"}', values: 0+0x120 5+5x60}
+    alert_rule_test:
+      - {alertname: DdbnodeBlockingTransaction, eval_time: 10m10s}
+      - alertname: DdbnodeBlockingTransaction
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: {job: ddbnode, instance: a, severity: warning}
+            exp_annotations: {summary: "A transaction has blocked others for more than 20 s; ddbnode top names it."}
+  - interval: 5s
+    input_series:
       - {series: 'ddbnode_tls_expiry_timestamp_seconds{job="ddbnode",instance="a"}', values: 2700000+0x120 2500000+0x60}
     alert_rule_test:
       - {alertname: DdbnodeCertificateEnding, eval_time: 10m}

@@ -131,6 +131,10 @@ groups:
         for: 2m
         labels: {severity: warning}
         annotations: {summary: "Statements wait for database connections; .sessions shows which sessions hold them."}
+      - alert: DdbnodeBlockingTransaction
+        expr: ddbnode_blocking_seconds > 20
+        labels: {severity: warning}
+        annotations: {summary: "A transaction has blocked others for more than 20 s; ddbnode top names it."}
       - alert: DdbnodeCertificateEnding
         expr: ddbnode_tls_expiry_timestamp_seconds - time() < 30 * 86400
         labels: {severity: warning}

@@ -8,6 +8,7 @@ import Dispatch
 import EventLoop
 import LocalDatabase
 import NodeCore
+import NodeLogging
 import ReplicationLog
 
 /// Passes the master's committed transactions to an `ArchiveWriter`, until it is stopped or fails. A slow repository

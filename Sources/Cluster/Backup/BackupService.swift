@@ -406,6 +406,7 @@ package import Telemetry
         times.lastRestorableMs = (machine.restorable?.upperBound.seconds ?? 0) * 1000
         times.lastDrillMs = (machine.schedule.lastDrill?.seconds ?? 0) * 1000
         times.isChainBroken = machine.isChainBroken
+        times.summary = machine.summary
         times.isDrillOverdue = machine.schedule.isDrillOverdue(conditions.intervals, at: .now)
         return times
     }

@@ -1,4 +1,5 @@
 package import ClusterModel
+package import Telemetry
 
 /// A request of the `ddbnode` command that has structured arguments. It travels as JSON: behind `.control`, and in a `PeerRequest`.
 ///
@@ -7,6 +8,8 @@ package enum AdminRequest: Equatable, Codable, Sendable {
     case features
     case config(ConfigRequest)
     case upgradeState
+    /// What runs now, and where the time of a period went.
+    case sessions, activity(since: Moment, until: Moment)
     case backup(BackupRequest)
     /// It can contain the source's password.
     case importing(ImportRequest)
@@ -15,7 +18,7 @@ package enum AdminRequest: Equatable, Codable, Sendable {
     /// The audit log gets no secrets, and nothing about a request that only reads.
     package var auditText: String? {
         switch self {
-        case .features, .upgradeState, .importing(.status), .backup(.status), .backup(.archiveEnd): nil
+        case .features, .upgradeState, .sessions, .activity, .importing(.status), .backup(.status), .backup(.archiveEnd): nil
         case .config(let request): request.auditText
         case .backup(let request): "backup \(request.action.rawValue)"
         case .importing(let request): "import \(request.action.rawValue)"
@@ -32,6 +35,7 @@ package enum AdminReply: Equatable, Codable, Sendable {
     case changed(revision: Int)
     /// `origin` is the series in which the node's data began.
     case upgradeState(record: UpgradeRecord, origin: ServerSeries?)
+    case sessions([SessionActivity], gaps: [String]), activity(ActivityReport)
     case jobStarted(id: String)
     case job(BackupJobStatus)
     case archiveEnd(last: GTID?, checkedAt: Moment)

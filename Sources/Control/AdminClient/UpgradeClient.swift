@@ -68,14 +68,12 @@ package struct UpgradeClient {
         if let node = cluster.members.first(where: { $0.state != nil && !$0.features.contains(.orderedConfiguration) }) {
             throw CommandFailure("node \(node.id) runs an older release of ddbnode; upgrade that first, with ddbnode restart --rolling")
         }
-        var facts: UpgradePlan.Facts = UpgradePlan.Facts(now: Self.now)
+        var facts: UpgradePlan.Facts = UpgradePlan.Facts(now: .now)
         facts.record = try state(of: master).record
         for node in cluster.members where node.isWorking { facts.origins[node.id] = try? state(of: node.id).origin }
         (facts.hasBackups, facts.skipsBackup) = (try client.settings(.get, of: master)[ClusterKeys.repository]?.value != nil, skipsBackup)
         do throws(OperationPlan.Refusal) { return try UpgradePlan(request, in: cluster, facts) } catch { throw CommandFailure(error.reason) }
     }
-
-    private static var now: Moment { Moment(seconds: Int(WallClock.unixTimeMs() / 1000)) }
 
     // MARK: Steps
 
@@ -86,10 +84,10 @@ package struct UpgradeClient {
             fallthrough
         case .awaitNewBackup:
             try BackupClient(client, terminal).prove()
-            try changeRecord { $0.backedUpAt = Self.now }
+            try changeRecord { $0.backedUpAt = .now }
         case .verify:
             try verify()
-            try changeRecord { ($0.verifiedAt, $0.verifiedSeries) = (Self.now, plan.series) }
+            try changeRecord { ($0.verifiedAt, $0.verifiedSeries) = (.now, plan.series) }
         case .choose(let series): try choose(series)
         case .switchover(let from, let to): try OperationRunner(client, terminal, timeoutSeconds: timeoutSeconds).switchOver(from: from, to: to)
         case .finish: try changeRecord { $0.isFinished = true }

@@ -113,7 +113,7 @@ package struct AdminGateway {
             Privilege.operateCluster.check(client) { refusal in
                 if let refusal { done(refusal) } else { Privilege.importAccounts.check(client, done: done) }
             }
-        case .importing, .backup, .upgradeState: Privilege.operateCluster.check(client, done: done)
+        case .importing, .backup, .upgradeState, .sessions, .activity: Privilege.operateCluster.check(client, done: done)
         }
     }
 }

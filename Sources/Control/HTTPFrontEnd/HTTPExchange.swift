@@ -30,10 +30,9 @@ struct HTTPExchange {
         let looking = ["GET", "HEAD", "OPTIONS"]
         if let probe = Probe(path: request.path) { return ifMethodAllowed(looking) { respond(probe) } }
         switch request.path {
-        case "/dashboard.js":
-            ifMethodAllowed(looking) {
-                connection.sendResponse(HTTPResponse(.ok, type: "text/javascript; charset=utf-8", body: PackageResources.dashboard_js))
-            }
+        case "/dashboard.js", "/activity.js":
+            let script: [UInt8] = request.path == "/activity.js" ? PackageResources.activity_js : PackageResources.dashboard_js
+            ifMethodAllowed(looking) { connection.sendResponse(HTTPResponse(.ok, type: "text/javascript; charset=utf-8", body: script)) }
         case "/metrics":
             let type = "text/plain; version=0.0.4; charset=utf-8"
             ifMethodAllowed(looking) { respond({ $0.metricsFetcher }, as: { HTTPResponse(.ok, type: type, body: $0.bytes) }) }
@@ -42,8 +41,9 @@ struct HTTPExchange {
             ifMethodAllowed(looking) {
                 operating.authorize { _ in respond({ $0.eventsFetcher }, as: { HTTPResponse(.ok, Monitor.historyJSON($0)) }) }
             }
+        case "/activity": ifMethodAllowed(["GET"]) { operating.reportActivity() }
         case "/live": ifMethodAllowed(["GET"]) { operating.authorize { operating.streamEvents(acceptor.feed, to: $0) } }
-        default: sendError(.notFound, "there is nothing here; try /, /primary, /replica, /health, /cluster, /history or /metrics")
+        default: sendError(.notFound, "there is nothing here; try /, /primary, /replica, /health, /cluster, /history, /activity or /metrics")
         }
     }
 

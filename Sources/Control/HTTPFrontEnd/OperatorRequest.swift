@@ -8,6 +8,7 @@ import JSONCoding
 import Monitoring
 import NodeConfig
 import NodeCore
+import NodeLogging
 import SessionRuntime
 import TLS
 import Telemetry
@@ -32,6 +33,28 @@ struct OperatorRequest {
                 guard client.isConnected else { return }
                 switch result {
                 case .success(let result): connection.sendResponse(HTTPResponse(route == .restart ? .accepted : .ok, result.json))
+                case .failure(let error): sendError(error)
+                }
+            }
+        }
+    }
+
+    /// Answers with the sessions of this moment, or with the history from the parameter `since` on.
+    func reportActivity() {
+        logIn { client in
+            let times: [Moment?] = [request.query["since"], request.query["until"]].map {
+                $0.map { Moment($0) ?? Moment(ago: $0 + " ago") } ?? Moment(seconds: Moment.now.seconds + 1)
+            }
+            guard let since = times[0], let until = times[1] else {
+                return sendError(.badRequest, "since and until are times, such as 2026-01-31T12:00:00Z, or ages, such as 2h")
+            }
+            environment.admin.perform(.control(request.query["since"] == nil ? .sessions : .activity(since: since, until: until)), for: client) {
+                result in
+                guard client.isConnected else { return }
+                switch result {
+                case .success(.control(.activity(let report))): connection.sendResponse(HTTPResponse(.ok, report.json))
+                case .success(.control(.sessions(let rows, let gaps))): connection.sendResponse(HTTPResponse(.ok, rows.json(gaps: gaps)))
+                case .success: sendError(.unavailable, "the node has no answer")
                 case .failure(let error): sendError(error)
                 }
             }

@@ -34,7 +34,10 @@ extension Monitor {
 
     func publishAuditEvent(_ event: AuditLog.Event) {
         guard let details = JSON.members(of: Array(event.detailsJSON.utf8)), details[Incident.originNodeKey] == nil else { return }
-        eventCommand.enqueue(Incident(time: event.time, node: "\(context.id)", what: event.name, details: details))
+        let incident: Incident = Incident(time: event.time, node: "\(context.id)", what: event.name, details: details)
+        eventCommand.enqueue(incident)
+        if event.name == "stopping" { activity.recorder.endStep() }
+        if let kind = incident.markKind, monitoredNode.redundancy != nil || kind == .master { activity.recorder.mark(kind, incident.summary) }
         guard Incident.broadcastEvents.contains(event.name) else { return }
         let copy = MonitoringRequest.incident(time: event.time, what: event.name, details: event.detailsJSON)
         for other in otherMembers { makePeerClient(to: other).sendRequestAndClose(.monitoring(copy), milliseconds: Self.tableTimeoutMs) { _ in } }
@@ -46,6 +49,7 @@ extension Monitor {
         context.loop.after(milliseconds: Self.memberCheckIntervalMs) { [self] in
             // A late timer means that this node stalled. Skip the check, because members whose heartbeats are still unread would seem unreachable.
             if EventLoop.nowMs() - dueMs <= Self.memberCheckIntervalMs / 2 { recordReachabilityChanges() }
+            activity.recorder.tick(isMaster: monitoredNode.redundancy != nil)
             scheduleMemberCheck()
         }
     }

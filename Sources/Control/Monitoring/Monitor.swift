@@ -47,6 +47,12 @@ package import Telemetry
     package private(set) lazy var sessionsFetcher = makeTableFetcher(.sessions, SessionRow.columnNames)
     package private(set) lazy var digestsFetcher = makeTableFetcher(.digests(most: MonitoringRequest.digestsMax), DigestTable.columnNames)
 
+    package private(set) lazy var activity: ClusterActivity = ClusterActivity(context, clients: { [unowned self] in monitoredNode.clients }) {
+        [unowned self] request, done in
+        queryAllMembers(
+            .activity(request), milliseconds: Self.tableTimeoutMs, own: { activity.handle(request, of: Int(context.id.rawValue), done: $0) }, done)
+    }
+
     package init(_ context: NodeContext, for host: any MonitoredNode) {
         self.context = context
         eventCommand = EventCommand(context)
@@ -96,6 +102,7 @@ package import Telemetry
         metrics.poolUsage = (pool.inUse, pool.idle, pool.waiting, settings.pool.connectionsMax)
         metrics.backupTimes = monitoredNode.backupTimes
         metrics.verification = monitoredNode.verificationMetrics
+        metrics.blockingMs = activity.blocking?.durationMs ?? 0
         metrics.hasCutOffWrites = CutOffAlarm(context).isRaised
         metrics.diskUsage = context.probe.diskSpace.map {
             (Int(clamping: $0.freeBytes), Int(clamping: $0.sizeBytes), $0.isLow(freeBytesMin: settings.limits.diskFreeBytesMin))
@@ -141,6 +148,15 @@ package import Telemetry
     package func queryAllMembers(
         _ inquiry: MonitoringRequest, milliseconds: Int? = nil, _ done: @escaping @LoopActor @Sendable (RepliesByNode) -> Void
     ) {
+        queryAllMembers(
+            .monitoring(inquiry), milliseconds: milliseconds ?? Self.tableTimeoutMs, own: { handleRequest(inquiry, of: "\(context.id)", done: $0) },
+            done)
+    }
+
+    private func queryAllMembers(
+        _ request: PeerRequest, milliseconds: Int, own: (@escaping @LoopActor @Sendable (PeerReply?) -> Void) -> Void,
+        _ done: @escaping @LoopActor @Sendable (RepliesByNode) -> Void
+    ) {
         let others = otherMembers
         var answers: RepliesByNode = []
         let take: @LoopActor @Sendable (NodeID, PeerReply?) -> Void = { node, reply in
@@ -149,11 +165,11 @@ package import Telemetry
             if answers.count > others.count { done(answers.sorted { $0.node < $1.node }) }
         }
         for other in others {
-            makePeerClient(to: other).sendRequestAndClose(.monitoring(inquiry), milliseconds: milliseconds ?? Self.tableTimeoutMs) {
+            makePeerClient(to: other).sendRequestAndClose(request, milliseconds: milliseconds) {
                 take(other.id, $0)
             }
         }
-        handleRequest(inquiry, of: "\(context.id)") { [id = context.id] in take(id, $0) }
+        own { [id = context.id] in take(id, $0) }
         context.loop.after(milliseconds: Self.tableTimeoutMs) { [id = context.id] in take(id, nil) }
     }
 

@@ -151,7 +151,14 @@ package struct ClusterSummary: Sendable {
                 ("failures_tolerated", .number(masterReport?.failuresTolerated)), ("pause", .boolean(reports.contains(where: \.isFailoverPaused))),
                 ("members", .list(memberIDs.map { .object(memberJSONFields($0, isForOperator) + siteFields(overview.member($0))) })),
                 ("gateways", .list((masterReport?.gateways ?? []).map { $0.json(isForOperator: isForOperator) })),
-            ] + overview.adviceFields)
+            ] + overview.adviceFields + (isForOperator ? masterReport?.backups.map { [("backups", Self.json($0))] } ?? [] : []))
+    }
+
+    private static func json(_ backups: BackupTimes) -> JSON {
+        let times: KeyValuePairs<String, Int> = [
+            "first_restorable": backups.firstRestorableMs, "last_restorable": backups.lastRestorableMs, "last_drill": backups.lastDrillMs,
+        ]
+        return .object(times.map { ($0, .text($1 == 0 ? nil : Moment(seconds: $1 / 1000).text)) } + [("summary", .text(backups.summary))])
     }
 
     private func siteFields(_ member: ClusterOverview.Member?) -> [(String, JSON)] {

@@ -57,6 +57,19 @@ package struct DigestTable: Sendable {
         Array(entries.sorted { $0.counters.durations.totalUs > $1.counters.durations.totalUs }.prefix(count))
     }
 
+    /// The time that no sample has accounted for counts as running.
+    package var activity: [String: DigestActivity] {
+        indexByText.mapValues { index in
+            let counters: StatementCounters = entries[index].counters
+            var activity: DigestActivity = DigestActivity()
+            (activity.durations, activity.errorCount, activity.withoutIndexCount) = (
+                counters.durations, counters.errorCount, counters.withoutIndexCount
+            )
+            activity.time.add(.running, microseconds: counters.durations.totalUs - counters.sampledUs)
+            return activity
+        }
+    }
+
     /// Returns one row, with the fields in `columnNames`, for each of the `most` digests with the greatest total time.
     package func rows(most: Int) -> [[String?]] {
         topByTotalTime(most).map { entry in

@@ -1,6 +1,6 @@
 /// Turns audit events into sentences for people. Event names are stored and matched by hooks, so they never change, whereas these sentences may.
 package enum EventSentences {
-    /// In a template, `{key}` stands for a detail, and `{key_ms}` is shown in seconds.
+    /// In a template, `{key}` stands for a detail, and `{key_ms}` is shown in seconds. A part in brackets is left out if its detail is `-`.
     package static let templates: [String: String] = [
         "ready": "The node is ready as {role} at {address}.",
         "stopping": "The node is stopping because of {why}.",
@@ -41,7 +41,7 @@ package enum EventSentences {
         "a node took the place of another, whose data folder is gone": "Node {node} replaced node {gone}, which had lost its data directory.",
         "two clusters have this name": "Two clusters have the same name: {why}.",
         "an operator's command": "The command \"{command}\" was sent by {by}. The answer was: {answer}.",
-        "configuration reloaded": "The node reloaded its configuration. Changed: {changed}. Waiting for a restart: {need_restart}.",
+        "configuration reloaded": "The node reloaded its configuration[, and changed {changed}].[ A restart will change {need_restart}.]",
         "a gateway has received a key": "A gateway has received the key {key}.",
         "the cluster's secret was changed": "The cluster's secret was changed.",
         "the certificate was changed": "The node has a new certificate, which expires in {days_left} days.",
@@ -52,6 +52,8 @@ package enum EventSentences {
         "the database can't do its work": "The node is unhealthy: {why}.",
         "the database does its work again": "The database works again.",
         "the database was changed behind the node's back": "The node restored settings that were changed directly in the database: {set_right}.",
+        "a transaction blocks others": "Statements have waited for {who} for five seconds. It is {what}.",
+        "a transaction that blocked DDL was ended": "The node ended {who}, which blocked a schema change. It was {what}.",
         "a table is unreadable": "The table {table} is unreadable (error {error_number}).",
         "readers that blocked replication were ended": "The node ended the connections {connections}, which blocked replication.",
         "taking a snapshot": "The node is taking a snapshot ({why}).",
@@ -74,7 +76,9 @@ package enum EventSentences {
     }
 
     private static func filled(_ template: String, with details: [String: String]) -> String {
-        template.split(omittingEmptySubsequences: false) { $0 == "{" || $0 == "}" }.enumerated().map { index, part in
+        template.replacing(/\[([^{]*\{(\w+)\}[^\]]*)\]/) { details[String($0.2)] ?? "-" == "-" ? "" : $0.1 }.split(omittingEmptySubsequences: false) {
+            $0 == "{" || $0 == "}"
+        }.enumerated().map { index, part in
             guard index % 2 == 1 else { return String(part) }
             let value = details[String(part)] ?? "-"
             if part == "to" { return value.replacing("@", with: " at ") }

@@ -24,6 +24,12 @@ package struct Incident: Hashable, Sendable {
         self.details = details
     }
 
+    /// Nil unless the history of activity marks the event.
+    package var markKind: ActivityMark.Kind? {
+        if [Self.failoverEvent, Self.switchoverEvent].contains(eventName) { return .master }
+        return ["configuration reloaded", "a setting of the database was changed"].contains(eventName) ? .configuration : nil
+    }
+
     /// A one-sentence description.
     package var summary: String { details["summary"] ?? EventSentences.sentence(for: eventName, details) }
 

@@ -54,3 +54,20 @@ extension Int {
     /// The value divided by 1000, such as `1.234` for 1234. Used to print microseconds as milliseconds, or milliseconds as seconds.
     package var dividedBy1000Text: String { "\(Double(self) / 1000)" }
 }
+
+/// The encoding is the total, the maximum, and then the index and the count of each bucket that has samples.
+extension LatencyHistogram: Codable {
+    package init(from decoder: any Decoder) throws {
+        let numbers: [Int] = try [Int](from: decoder)
+        guard numbers.count >= 2 else { throw DecodingError.dataCorrupted(DecodingError.Context(codingPath: [], debugDescription: "no histogram")) }
+        (totalUs, longestUs) = (numbers[0], numbers[1])
+        for place in stride(from: 2, to: numbers.count - 1, by: 2) where bucketCounts.indices.contains(numbers[place]) {
+            bucketCounts[numbers[place]] = numbers[place + 1]
+            count &+= numbers[place + 1]
+        }
+    }
+
+    package func encode(to encoder: any Encoder) throws {
+        try ([totalUs, longestUs] + bucketCounts.enumerated().flatMap { $1 == 0 ? [] : [$0, $1] }).encode(to: encoder)
+    }
+}

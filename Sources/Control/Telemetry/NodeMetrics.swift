@@ -1,7 +1,9 @@
 import ClusterModel
 
 /// The restorable period and the last drill of a master's backups. A time is 0 until there is one.
-package struct BackupTimes: Sendable {
+package struct BackupTimes: Equatable, Codable, Sendable {
+    /// The same facts as a sentence.
+    package var summary: String?
     package var firstRestorableMs: Int = 0, lastRestorableMs: Int = 0, lastDrillMs: Int = 0
     package var isChainBroken: Bool = false, isDrillOverdue: Bool = false
 
@@ -34,6 +36,7 @@ package struct NodeMetrics: Sendable {
     package var databaseCrashCount = 0
     package var hasDataDifferences = false
     package var verification: VerificationMetrics?
+    package var blockingMs: Int = 0
     package var hasCutOffWrites: Bool = false
     package var startedAtUnixMs = 0
     package var certificateExpiryUnixMs: Int?
@@ -117,6 +120,7 @@ package struct NodeMetrics: Sendable {
             "member_up", "On the master: whether the member is reachable.", memberReachability.map { (label("member", $0.id), $0.isUp ? 1 : 0) })
         out.writeGauge("failures_tolerated", "On the master: how many more nodes may fail without writes stopping.", nodeReport.failuresTolerated)
         out.writeGauge("failover_estimate", "On the master: how long a failover would take now.", milliseconds: nodeReport.failoverEstimateMs)
+        out.writeGauge("blocking", "On the master: how long one session has blocked others, or 0 below five seconds.", milliseconds: blockingMs)
         out.writeGauge("write_quota", "On the master: the commits per second that flow control allows, or 0 for no limit.", nodeReport.writeQuota)
         out.writeCounter("writes_throttled", "The time for which flow control has limited writes.", milliseconds: nodeCounters.throttledMs)
         out.writeCounters(

@@ -60,6 +60,8 @@ package struct NodeReport: Equatable, Codable, Sendable {
     /// On a master, the number of nodes that store a commit before it is acknowledged.
     package var requiredCopies: Int?
     package var settings: SettingsSummary?
+    /// Nil unless the node is a master with a repository.
+    package var backups: BackupTimes?
     package var features: [Feature] = []
 
     package init() {}

@@ -27,6 +27,10 @@ package struct StatementMeasurement: Sendable {
     package var isForwarded = false
     /// Whether a standing decision has routed the statement.
     package var isDirect: Bool = false
+    /// Whether the server has reported that the statement used no index.
+    package var isWithoutIndex: Bool = false
+    /// The time for which samples have accounted while it ran.
+    package var sampledUs: Int = 0
 
     package init() {}
 }
@@ -37,6 +41,7 @@ package struct StatementCounters: Sendable {
     package private(set) var errorCount = 0
     package private(set) var rowCount = 0
     package private(set) var forwardedCount = 0
+    private(set) var withoutIndexCount: Int = 0, sampledUs: Int = 0
 
     package init() {}
 
@@ -45,6 +50,8 @@ package struct StatementCounters: Sendable {
         rowCount &+= run.rowCount
         if run.hasFailed { errorCount += 1 }
         if run.isForwarded { forwardedCount += 1 }
+        if run.isWithoutIndex { withoutIndexCount += 1 }
+        sampledUs &+= run.sampledUs
     }
 
     package mutating func add(_ other: StatementCounters) {
@@ -52,5 +59,7 @@ package struct StatementCounters: Sendable {
         errorCount = errorCount + other.errorCount
         rowCount = rowCount &+ other.rowCount
         forwardedCount = forwardedCount + other.forwardedCount
+        withoutIndexCount += other.withoutIndexCount
+        sampledUs &+= other.sampledUs
     }
 }

@@ -7,6 +7,7 @@
     package static let autocommit = ServerStatus(rawValue: 0x0002)
     /// Another result of the same request follows.
     package static let moreResults = ServerStatus(rawValue: 0x0008)
+    package static let noIndexUsed: ServerStatus = ServerStatus(rawValue: 0x0020)
     /// A cursor is open, so rows must be fetched with COM_STMT_FETCH.
     package static let cursorExists = ServerStatus(rawValue: 0x0040)
     /// The cursor has no more rows.

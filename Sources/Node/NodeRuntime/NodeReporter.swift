@@ -42,6 +42,8 @@ import Telemetry
     private let leaderSearch: LeaderSearch
     private let gateways: GatewayService
     private let context: NodeContext
+    private static let slowFailoverMs: Int = 5000
+
     private let seriesHandover: OlderSeriesHandover
     private let startedMs = EventLoop.nowMs()
     private let startedAtUnixMs: Int = Int(WallClock.unixTimeMs())
@@ -206,6 +208,7 @@ import Telemetry
         let services: [String?] = [
             node.verifier.differencesMessage, context.certificateProblem, AuditLog.shared.writeFailure, AuditLog.slowQueryLog.writeFailure,
             CutOffAlarm(context).healthProblem, node.monitor.healthProblem, httpProblem, node.importKeeper.healthProblem, node.backup.healthProblem,
+            node.monitor.activity.blocking?.sentence,
         ]
         let rest: [String?] = [
             isFirstStartPending ? "The first-start scripts have not finished." : nil, diskWarning,
@@ -292,6 +295,7 @@ extension NodeReporter: MonitoredNode {
             report.progressText = refusal.messageText
         }
         report.gateways = gateways.statuses
+        report.backups = backupTimes
         report.settings = node.configuration.summary
         report.isFailoverPaused = isFailoverPaused
         report.hasAutomaticFailover = isAutoFailoverActive
@@ -325,6 +329,10 @@ extension NodeReporter: MonitoredNode {
             roles.current.slave?.snapshot.progressDescription.map { "Taking a snapshot: \($0)." },
             node.snapshots.progressDescription.map { "Sending a snapshot: \($0)." },
             node.verifier.progressText.map { "Verifying: \($0)." }, node.backup.summary,
+            roles.isMaster ? node.monitor.activity.schemaChangeText : nil,
+            roles.current.master?.throttle.failoverEstimateMs.flatMap {
+                $0 < Self.slowFailoverMs ? nil : "A failover would take about \($0 / 1000) s now, because the slaves are still applying."
+            },
         ]
         return all.compactMap { $0 }.joined(separator: " ")
     }

@@ -32,6 +32,7 @@ package enum ClusterKeys {
         replication.binlogBytesMax replication.binlogKeepMs replication.compression replication.snapshotAfterTransactions failover.mode
         failover.electionTimeoutMs failover.clientWaitMs failover.replay failover.mayLoseWrites failover.databaseTimeoutMs failover.preferredSite
         failover.preferredSiteWaitMs outcomes.keepMs verify.snapshotMs verify.schedule verify.loadPercent shutdown.drainMs log.level
+        session.ddlAttemptMs session.ddlGraceMs log.planMs
         log.auditBytesMax log.slowMs events.timeoutMs backup.schedule backup.keep backup.verifySchedule failover.whenUnavailable
         """)
 

@@ -279,6 +279,8 @@ package struct SessionSettings: Sendable, Equatable {
     /// Whether statements may access the server's files. Valid only on a master.
     package var allowsFileAccess = false
     package var usesDirectPath: Bool = true
+    package var ddlAttemptMs: Int = 150
+    package var ddlGraceMs: Int = 0
 }
 
 /// Settings for replication from the master to slaves.
@@ -372,6 +374,7 @@ package struct LogSettings: Sendable, Equatable {
     package var auditBytesMax = 64 << 20
     /// The duration from which a statement is written to the slow log. 0 disables the slow log.
     package var slowQueryThresholdMs = 1000
+    package var planThresholdMs: Int = 100
 }
 
 /// Log levels, from most to least verbose.

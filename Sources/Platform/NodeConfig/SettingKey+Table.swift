@@ -205,6 +205,12 @@ extension SettingKey {
             "session.directPath", \.session.usesDirectPath, .boolean, reloadable: true,
             "Whether plain statements take the direct path. The results are the same, and the throughput is lower without it."),
         SettingKey(
+            "session.ddlAttemptMs", \.session.ddlAttemptMs, .integer(0...60_000), reloadable: true,
+            "How long a DDL statement waits for its lock before it steps aside and tries again. With 0, it waits in the server's queue."),
+        SettingKey(
+            "session.ddlGraceMs", \.session.ddlGraceMs, .integer(0...dayMs), reloadable: true,
+            "How long a transaction may keep a DDL statement in the server's queue before it is ended. With 0, it is never ended."),
+        SettingKey(
             "session.files", \.session.allowsFileAccess, .boolean, reloadable: true,
             "Whether statements may read and write server files (`LOAD DATA INFILE`, `INTO OUTFILE`). It is allowed on a master only."),
     ]
@@ -312,6 +318,9 @@ extension SettingKey {
         SettingKey(
             "log.slowMs", \.log.slowQueryThresholdMs, .integer(0...dayMs), reloadable: true,
             "The duration from which a statement is written to `slow.log` in `data`, without its values; 0 disables the log."),
+        SettingKey(
+            "log.planMs", \.log.planThresholdMs, .integer(0...dayMs), reloadable: true,
+            "The age from which the plan of a running statement is taken for `ddbnode top`; 0 takes none."),
         SettingKey(
             "events.command", \.events.hookCommand, .command, reloadable: true,
             "A hook that runs for each event of this node, one at a time, with the event as JSON on standard input."),

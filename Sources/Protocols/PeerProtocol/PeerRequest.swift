@@ -12,7 +12,7 @@ package enum PeerRequest: Equatable, Codable, Sendable {
     case kill(SessionKill)
     /// Asks for the node's part of the process list.
     case processes
-    case monitoring(MonitoringRequest)
+    case monitoring(MonitoringRequest), activity(ActivityRequest)
     case verify(VerifyRequest)
     /// An operator's dot command or request, which the sending node has authorized, and the operator's name for the audit log.
     case command(line: String, operatorName: String), admin(AdminRequest, operatorName: String)
@@ -36,7 +36,7 @@ package enum PeerRequest: Equatable, Codable, Sendable {
         case .monitoring(.incident(let time, let what, _)): Incident.broadcastEvents.contains(what) && time.utf8.count <= 32
         case .verify(let request): request.isWellFormed
         case .storeConfiguration(let copy), .fetchConfiguration(let copy, _): copy.isWithinLimits
-        case .kill, .processes, .monitoring, .command, .admin, .readConfiguration, .identify: true
+        case .kill, .processes, .monitoring, .activity, .command, .admin, .readConfiguration, .identify: true
         }
     }
 }
@@ -51,6 +51,9 @@ package enum PeerReply: Codable, Sendable {
     case command(AdminResult.Presentation), admin(AdminReply), refused(code: String, message: String)
     case configuration(ClusterConfiguration)
     case instance(String)
+    case sessions([SessionActivity])
+    /// The responder's copy of each node's history, and why it cannot add to it.
+    case activity([Int: ActivityReport], failure: String?)
     /// The node does not know the request, or cannot answer it now.
     case failed
 
@@ -128,4 +131,12 @@ package enum MonitoringRequest: Equatable, Codable, Sendable {
     case incident(time: String, what: String, details: String)
 
     package static let digestsMax = 200
+}
+
+/// A peer request about what statements do, and where their time went.
+package enum ActivityRequest: Equatable, Codable, Sendable {
+    case now
+    /// A part of the sender's history. The time is in Unix seconds.
+    case store(ActivityTotals, at: Int)
+    case read(ActivityPeriod)
 }

@@ -34,7 +34,7 @@ extension AdminRequest {
             ClusterConfiguration(change.values, revision: Self.revisionLeadMax, author: "check")
         }
         return switch self {
-        case .features, .upgradeState, .importing(.allow), .config(.variable), .config(.history), .config(.change): nil
+        case .features, .upgradeState, .sessions, .activity, .importing(.allow), .config(.variable), .config(.history), .config(.change): nil
         case .config(.get): ".config get"
         case .config(.backupKey): ".config backup-key"
         // `backup enable` has tested the repository, and release 0.3.0 has no check for its keys.
@@ -72,7 +72,7 @@ extension AdminReply {
     package var releasedTable: AdminTable {
         func pairs(_ rows: [[String]]) -> AdminTable { AdminTable(["name", "value"], rows) }
         switch self {
-        case .features, .history, .changed, .upgradeState: return pairs([])
+        case .features, .history, .changed, .upgradeState, .sessions, .activity: return pairs([])
         case .settings(let report): return report.table
         case .jobStarted(let id): return pairs([["job", id]])
         case .job(.running(let progress)): return pairs([["progress", progress]])
@@ -92,7 +92,7 @@ extension AdminReply {
         let rows: [[String]] = table.map { $0.compactMap(\.self) }
         let fields: [String: String] = CommandMessage.fields(in: rows)
         switch request {
-        case .features, .upgradeState, .importing(.allow), .config(.variable), .config(.history), .config(.change): return nil
+        case .features, .upgradeState, .sessions, .activity, .importing(.allow), .config(.variable), .config(.history), .config(.change): return nil
         case .config(.get), .config(.check), .config(.merge):
             guard let report = ConfigReport(rows: table) else { return nil }
             self = .settings(report)

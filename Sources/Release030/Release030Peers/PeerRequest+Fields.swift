@@ -23,7 +23,7 @@ extension PeerRequest {
         case .readConfiguration: ["configuration", ""]
         case .storeConfiguration(let document): ["configuration", document.releasedText]
         case .fetchConfiguration(let copy, let labels): ["configuration", copy.setting(labels, author: "node").releasedText]
-        case .identify: nil
+        case .identify, .activity: nil
         }
     }
 
@@ -59,7 +59,7 @@ extension PeerReply {
         case .command(.table(let table)): return ([["table"] + table.columns] + table.rows, false)
         case .command(.fields(let fields)): return ([["fields"]] + fields.map(\.releasedRow), false)
         case .configuration(let document): return ([[document.releasedText]], false)
-        case .admin, .instance, .failed: return ([[]], true)
+        case .admin, .instance, .sessions, .activity, .failed: return ([[]], true)
         }
     }
 
@@ -82,6 +82,7 @@ extension PeerReply {
             case .readConfiguration, .fetchConfiguration: ClusterConfiguration(releasedText: first).map { .configuration($0) }
             // That node has stored the entries, but cannot store the stamp. It shows any later entries of its own when it fetches.
             case .storeConfiguration(let document): .configuration(document)
+            case .activity: nil
             case .identify: nil
             }
         self = reply ?? .failed

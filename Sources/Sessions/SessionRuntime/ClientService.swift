@@ -24,6 +24,7 @@ package final class ClientService {
     /// On a gateway: the number of connections that wait for its first master, and have no session yet.
     package var waitingConnectionCount: Int = 0
     let idleFrontEnds: IdleFrontEnds
+    private(set) lazy var activityProbe: ActivityProbe = ActivityProbe(environment)
     private lazy var evictions: LoopMailbox<ClientSlots.Eviction> = LoopMailbox(environment.loop) { [weak self] in
         switch $0 {
         case .forNewClient(let number): self?.evictForNewClient(number)
@@ -197,6 +198,7 @@ package final class ClientService {
         let nowMs = EventLoop.nowMs()
         let idleMs = limits.idleTimeoutMs
         session.closeIfNamedLocksLost()
+        if session.isRunningStatement { environment.meter.statementIsRunning() }
         // A login that waits for the database has its own time limit.
         if identity.isLoginOverdue, !identity.isLoggingIn { session.disconnect(with: .loginTimedOut) }
         if let sinceMs = session.client?.repliesUnreadSinceMs, nowMs - sinceMs > Self.unreadReplyTimeoutMs {

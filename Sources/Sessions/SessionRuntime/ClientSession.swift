@@ -13,6 +13,7 @@ package import PeerProtocol
 import SessionMachine
 package import StatementGate
 import TLS
+import Telemetry
 import TextProtocol
 
 /// One client's session, whatever protocol it speaks. It answers the client's requests in order: statements through `StatementDriver`,
@@ -491,6 +492,32 @@ package final class ClientSession: IterationEndWork {
 
     var canGiveUpConnection: Bool { isIdle && statementDriver.localExecutor.canGiveUpConnection }
     func giveUpConnection() { statementDriver.localExecutor.giveUpConnection() }
+
+    var isRunningStatement: Bool { scope.replies.currentStatement != nil && !readsBinlog }
+
+    /// Returns nil unless the session runs a statement on this node, or may hold locks.
+    ///
+    /// - Parameter weightMs: the time that the sample stands for in the history.
+    func sample(weightMs: Int) -> ActiveSession? {
+        let cause: WaitCause? = isRunningStatement ? statementDriver.waitCause : nil
+        guard cause != nil || scope.mayHoldLocks else { return nil }
+        var row: SessionActivity = SessionActivity()
+        let statement: MeasuredStatement? = cause == nil ? nil : scope.replies.currentStatement
+        (row.session, row.connection) = ((scope.clientSessionID ?? scope.id).rawValue, statementDriver.databaseConnectionID)
+        (row.user, row.client) = (identity.account?.user ?? "", identity.account?.clientHost ?? identity.remoteAddress ?? "local")
+        row.cause = cause == .running && client?.repliesUnreadSinceMs != nil && scope.replies.isFull ? .client : cause
+        row.elapsedMs = statement.map { $0.elapsedMicroseconds / 1000 } ?? EventLoop.nowMs() - lastActiveAtMs
+        row.transactionMs =
+            scope.mayHoldLocks ? scope.replies.heldStatements.firstBeganNs.map { Int((EventLoop.nowNanoseconds() - $0) / 1_000_000) } : nil
+        row.isInAttempts = statementDriver.localExecutor.connection.lease?.attemptState != nil
+        if cause != nil, row.elapsedMs >= ActivitySample.waitMsMin {
+            row.sampledMs = weightMs
+            scope.replies.sampled(weightMs: weightMs)
+        }
+        return ActiveSession(
+            activity: row, running: statement, held: scope.mayHoldLocks ? scope.replies.heldStatements.all : [],
+            database: String(decoding: database ?? [], as: UTF8.self))
+    }
 
     /// The session's row in the output of `.sessions`.
     var sessionRow: SessionRow {

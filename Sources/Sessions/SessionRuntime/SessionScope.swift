@@ -71,6 +71,9 @@ final class SessionScope {
         _modify { yield &machine.state }
     }
 
+    /// Whether the session may hold locks in this node's database between statements.
+    var mayHoldLocks: Bool { inPlace(&localState) { $0.inTransaction || $0.pins.contains(.tableLocks) } }
+
     var localPins: PinReasons { inPlace(&localState) { $0.pins } }
 
     /// Whether only the database knows how far this session's reads have seen. A slave needs that position to keep its session's reads monotonic.

@@ -9,6 +9,7 @@ import NodeLogging
 import SchemaCatalog
 import SessionMachine
 import StatementGate
+import Telemetry
 
 /// The queue of requests that a session's statements come from.
 protocol StatementPipeline: AnyObject {
@@ -40,6 +41,8 @@ final class StatementDriver {
     private let scope: SessionScope
     private var directExecution: DirectExecution?
     /// The gate's verdict on the current statement, if it was needed before the machine has asked for it.
+    /// Whether the current statement waits for its admission by flow control.
+    private var isThrottled: Bool = false
     private var earlyVerdict: GateVerdict?
     private var positionWait: AppliedPosition.WaitHandle?
 
@@ -154,7 +157,9 @@ final class StatementDriver {
         case .classify(let sql, let form): perform(scope.machine.classified(earlyVerdict.take() ?? judge(sql, form), context))
         case .backOff(let milliseconds):
             environment.loop.after(milliseconds: milliseconds) { [self] in perform(scope.machine.backoffEnded(context)) }
-        case .awaitAdmission: perform(scope.machine.admissionScheduled(afterMs: environment.sharedState.writeGate.admit(), context))
+        case .awaitAdmission:
+            isThrottled = true
+            perform(scope.machine.admissionScheduled(afterMs: environment.sharedState.writeGate.admit(), context))
         case .confirmPosition:
             environment.callDelegate({ $0.confirmedPosition($1) }, done: { [self] in perform(scope.machine.positionConfirmed($0, context)) })
         case .awaitPosition(let position, let timeoutMs):
@@ -185,6 +190,7 @@ final class StatementDriver {
     }
 
     private func countExecution() {
+        isThrottled = false
         replayer.executionBegan()
         executionCount &+= 1
     }
@@ -196,6 +202,7 @@ final class StatementDriver {
     private func send(_ reply: SessionMachine.Reply) {
         let replies = scope.replies
         let tls = scope.identity
+        isThrottled = false
         let heldRows: ResultBuffer? = forwardingExecutor?.takeHeldRows()
         switch reply {
         case .alreadyWritten: break
@@ -396,7 +403,27 @@ final class StatementDriver {
         if localExecutor.connection.isWaitingForPool { return "a connection of the pool" }
         if let lease = localExecutor.connection.lease { return lease.quorumWait == nil ? nil : "other nodes, to hold its commit" }
         if localExecutor.sharedReads.isRunning { return nil }
+        if isThrottled { return "flow control" }
         if !environment.conditions.knowsMaster || environment.conditions.delaysNewWrites { return "a new master" }
         return scope.replies.isForwarded ? "the master" : nil
+    }
+
+    /// The connection that runs the current statement, or that holds the session's locks.
+    var databaseConnectionID: UInt? {
+        (directExecution?.runningConnection ?? localExecutor.connection.currentConnection)?.connectionID
+            ?? localExecutor.sharedReads.runningConnectionID
+    }
+
+    /// What the current statement waits for, as far as the node knows. Nil if the master runs it, and so records it.
+    var waitCause: WaitCause? {
+        if positionWait != nil { return .lag }
+        if localExecutor.connection.isWaitingForPool { return .pool }
+        if let lease = localExecutor.connection.lease {
+            return lease.quorumWait != nil ? .quorum : lease.attemptState == .waiting ? .metadataLock : .running
+        }
+        if isThrottled { return .throttle }
+        if directExecution?.runningConnection != nil || localExecutor.sharedReads.isRunning { return .running }
+        if !environment.conditions.knowsMaster || environment.conditions.delaysNewWrites { return .master }
+        return scope.replies.isForwarded ? nil : .running
     }
 }

@@ -1,6 +1,7 @@
 package import BlockingClient
 package import ClusterModel
 import Digests
+import NodeLogging
 
 /// Stores a mariadb-backup stream in parts. The manifest, which is written last, makes the backup exist.
 ///

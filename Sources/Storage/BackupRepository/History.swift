@@ -1,6 +1,7 @@
 package import BlockingClient
 package import ClusterModel
 import Digests
+import NodeLogging
 
 /// One sequence of transactions without a gap, and its base backups. A restore, a gap or a forced promotion begins a
 /// new one.

@@ -1,5 +1,6 @@
 package import BlockingClient
 package import ClusterModel
+import NodeLogging
 import Synchronization
 
 /// Compacts one history and applies the retention to it. One thread at a time may use it, and any may cancel it.

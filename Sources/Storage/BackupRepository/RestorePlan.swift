@@ -1,5 +1,6 @@
 package import BlockingClient
 package import ClusterModel
+import NodeLogging
 import SystemIO
 
 /// The history and the base backup from which a target is reached.

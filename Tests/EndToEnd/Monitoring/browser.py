@@ -36,7 +36,7 @@ class Browser:
         if method == "Fetch.requestPaused":
             self.send("Fetch.continueRequest", sessionId, requestId=params["requestId"])
         elif method == "Fetch.authRequired":
-            answer = {"response": "ProvideCredentials", "username": USER, "password": PASSWORD}
+            answer = {"response": "ProvideCredentials", "username": USER, "password": PASSWORD} if self.logs_in else {"response": "CancelAuth"}
             self.send("Fetch.continueWithAuth", sessionId, requestId=params["requestId"], authChallengeResponse=answer)
 
     def ask(self, method, page=None, **parameters):
@@ -57,15 +57,17 @@ class Browser:
 class Page:
     """One node's dashboard."""
 
-    def __init__(self, browser, node):
-        self.browser = browser
+    def __init__(self, browser, node, is_operator=True):
+        self.browser, browser.logs_in = browser, is_operator
         target = browser.ask("Target.createTarget", url="about:blank", newWindow=True)
         self.id = browser.ask("Target.attachToTarget", **target, flatten=True)["sessionId"]
         self.ask("Runtime.enable")
         self.look()
         self.ask("Fetch.enable", patterns=[{"urlPattern": "*/live"}], handleAuthRequests=True)
         self.ask("Page.navigate", url=f"http://{node.host}:{node.http}/")
-        wait(f"the page of node {node.number}", lambda: "All is well" in self.text("verdict") and self.text("plots") and "sbtest1" in self.text("digests"))
+        if not is_operator:
+            return
+        wait(f"the page of node {node.number}", lambda: "All is well" in self.text("verdict") and self.text("plots") and "sbtest1" in self.text("statements"))
         self.ask("Fetch.disable")
         self.run(RECORDER)
 

@@ -105,8 +105,11 @@ class Drill:
 
     def check_page(self):
         page = self.pages[self.cluster.nodes[0]]
-        reached = [page.tab() for _ in range(7)]
-        require(reached == ["Node 1", "Node 2", "Node 3", "minutes", "steps", "events", "Statements"], f"the keyboard reaches {reached}")
+        reached = [page.tab().partition(" (")[0] for _ in range(6)]
+        require(reached == ["Node 1", "Node 2", "Node 3", "history", "time", "Statements"], f"the keyboard reaches {reached}")
+        page.run("[...document.querySelectorAll('.statement')].at(-1).focus()")
+        reached = [page.tab() for _ in range(3)]
+        require(reached == ["minutes", "steps", "events"], f"the keyboard reaches {reached}")
         page.run("document.activeElement.blur(); scrollTo(0, 0)")
         page.picture(self.options.pictures / "quiet.png")
         gateway = self.cluster.start_gateway()

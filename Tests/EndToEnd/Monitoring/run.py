@@ -17,10 +17,11 @@ import balancer
 import cost
 import faults
 import metrics
+import slowness
 from cluster import ROOT, Cluster
 from ScriptHarness.checks import exit_on_failure
 
-PARTS = {"metrics": metrics.run, "faults": faults.run, "haproxy": balancer.run, "cost": cost.run}
+PARTS = {"metrics": metrics.run, "faults": faults.run, "haproxy": balancer.run, "cost": cost.run, "slowness": slowness.run}
 
 parser = argparse.ArgumentParser("scripts/test/monitoring.sh", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
 parser.add_argument("parts", nargs="*", metavar="part")

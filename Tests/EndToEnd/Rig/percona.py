@@ -2,20 +2,52 @@
 
 import re
 import shlex
+from concurrent.futures import ThreadPoolExecutor
 
-from ScriptHarness.checks import require
+from ScriptHarness.checks import require, wait
 from ScriptHarness.cluster import ROOT
-from ScriptHarness.processes import output
+from ScriptHarness.processes import attempt, output
 from ScriptHarness.rig import ADMIN_PASSWORD, Rig
+
+from .operations import writing
+
+
+def alter_through_failover(rig: Rig, line: str, manual: str) -> None:
+    """A power failure stops the first run. The second goes through a switchover, and its triggers must carry the changes on both sides of it."""
+    command = shlex.split(line.replace("--ask-pass", f"--no-version-check --password {ADMIN_PASSWORD} --chunk-size 500 --sleep 0.3").replace("shop", "writer"))
+
+    def await_copy() -> None:
+        wait("the copy has begun", lambda: int(rig.sql("SELECT COUNT(*) FROM writer._books_new")) >= 2000)
+
+    with writing(rig), ThreadPoolExecutor() as pool:
+        rig.sql("CREATE TABLE writer.books (id INT PRIMARY KEY); INSERT INTO writer.books SELECT seq FROM writer.seq_1_to_20000")
+        tool, master = pool.submit(attempt, *command), rig.master_service()
+        await_copy()
+        master.power_off()
+        rig.sql("DELETE FROM writer.books WHERE id IN (1, 20000)")
+        require("was not altered" in tool.result()[1], tool.result()[1])
+        rig.sql(re.findall(r"(?s)DROP TRIGGER IF EXISTS shop.*?_new;", manual)[0].replace("shop", "writer"))
+        master.start()
+        rig.wait_until_well()
+        tool = pool.submit(attempt, *command)
+        await_copy()
+        rig.sql("DELETE FROM writer.books WHERE id IN (2, 19999)")
+        rig.command("switchover", "--yes")
+        rig.sql("DELETE FROM writer.books WHERE id IN (3, 19998)")
+        require("Successfully altered" in tool.result()[1], tool.result()[1])
+    found = rig.sql("SELECT COUNT(*), MIN(id), MAX(id), COUNT(pages) FROM writer.books")
+    require(found.split() == ["19994", "4", "19997", "0"], f"after the failover, the table has {found}")
 
 
 def run(rig: Rig, _: bool) -> str:
     rig.sql("CREATE DATABASE shop; CREATE TABLE shop.books (id INT PRIMARY KEY); INSERT INTO shop.books SELECT seq FROM shop.seq_1_to_20000")
-    lines = re.findall(r"(?m)^pt-online-schema-change .*", (ROOT / "Docs/Applications.md").read_text())
+    manual = (ROOT / "Docs/Applications.md").read_text()
+    lines = re.findall(r"(?m)^pt-online-schema-change .*", manual)
     for line in lines:
         command = line.replace("--ask-pass", f"--no-version-check --password {ADMIN_PASSWORD}").replace("db1", rig.services[1].machine.address)
         require("Successfully altered" in output(*shlex.split(command)), f"this has failed: {line}")
     counts = rig.sql("SELECT COUNT(*), COUNT(pages), COUNT(isbn) FROM shop.books")
     require(counts.split() == ["20000", "0", "0"], f"the table has {counts}")
+    alter_through_failover(rig, lines[0], manual)
     rig.verify()
-    return f"{len(lines)} commands have altered the table"
+    return f"{len(lines)} commands have altered the table, and the first also after a failover and through a switchover"

@@ -34,7 +34,8 @@ struct ControlMessageTests {
             .backup(.restoreTable(TableRestoreRequest(table: name, copy: name, target: .before(gtid), history: "h", skipped: [gtid]))),
             .importing(.check(source)), .importing(.start(source)), .importing(.status), .importing(.verify(id: "c", accepted: ["a"])),
             .importing(.recopy(name)), .importing(.cutover(CutoverOptions(reverse: true))), .importing(.abort), .importing(.revert),
-            .importing(.finish(force: true)), .rotate(.use, secret: "s"),
+            .importing(.finish(force: true)), .rotate(.use, secret: "s"), .upgradeState, .sessions, .activity(since: time, until: time),
+            .importing(.allow(accounts: ["a"], addresses: ["h"])),
         ]
         let done = BackupJobStatus.done(
             bases: [CreatedBase(position: "p", history: "h")], tables: [RestoredTable(rowCount: 1, position: "p", time: "t")],
@@ -45,6 +46,11 @@ struct ControlMessageTests {
             .archiveEnd(last: gtid, checkedAt: time), .findings([ImportFinding(.obstacle, check: "c", message: "m", fix: "f")]),
             .importStatus(ImportReport()), .values(["body": "1", "_0": "2"]),
         ]
+        let period = try #require(ActivityLevel.covering(since: 10, until: 20, now: 30))
+        var totals = ActivityTotals()
+        totals.statements["s", default: DigestActivity()].durations.add(microseconds: 20)
+        totals.statements["s"]?.time.add(.rowLock, microseconds: 20)
+        totals.marks = [ActivityMark(unixSeconds: 1, .schema, "t")]
         let range = KeyRange(after: Key(["1"]), through: Key(["2"]))
         let elections: [ElectionRequest] = [
             .vote(VoteRequest(kind: .preVote, epoch: epoch, logEnd: end, stamp: MemberSetStamp(epoch: epoch, version: 1))), .timeoutNow(epoch),
@@ -65,6 +71,7 @@ struct ControlMessageTests {
             .kill(kill), .processes, .command(line: ".status", operatorName: "o"), .admin(.features, operatorName: "o"),
             .readConfiguration(epoch: epoch),
             .storeConfiguration(document), .fetchConfiguration(copy: ClusterConfiguration(), labels: ["node.2.site": nil]), .identify(instance: "i"),
+            .activity(.now), .activity(.store(totals, at: 1)), .activity(.read(period)),
         ]
         let votes: [ElectionReply] = [
             .vote(VoteReply(isPreVote: true, asked: epoch, epoch: epoch, isGranted: true)), .memberList("l"), .epoch(epoch),
@@ -75,6 +82,7 @@ struct ControlMessageTests {
             .election(votes), .killed(.done), .report(report), .rows([["a", nil]]), .verify(VerifyReply(nil, sequence: 1)), .verifyFailed(.busy),
             .command(.fields([.bareKey("k"), .text("t", "1"), .number("n", 1)])), .command(.table(AdminTable(["c"], [["1"]]))),
             .refused(code: "NOT-READY", message: "m"), .configuration(ClusterConfiguration()), .instance("i"), .failed,
+            .sessions([SessionActivity()]), .activity([1: ActivityReport(period)], failure: "f"),
         ]
         let link: [GatewayMessage] = [
             .features(Feature.all), .report(.init(instance: "i", name: "n", version: "v", slot: 1, clientCount: 1)),

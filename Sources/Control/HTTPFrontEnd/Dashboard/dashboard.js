@@ -5,8 +5,9 @@ const HOUR = 3600000, SILENT_MS = 1200, AGAIN_MS = 2000;
 const SIGNS = {well: "✓", warning: "▲", critical: "✕"};
 const ROLES = {leader: "master", replica: "slave"};
 const DASHES = ["none", "7 3", "2 3", "9 3 2 3"];
-// Parts of an incident that another event tells as a whole.
-const STEPS = ["receiving from the master", "serving as master", "changing the master"];
+// Routine, and parts of an incident that another event tells as a whole.
+const STEPS = ["receiving from the master", "serving as master", "changing the master", "no longer master", "serving again", "joined the cluster",
+  "an operator's command", "a backup job has ended", "another value of replication.acks is in force"];
 // A sample is [time, its length in ms, statements, transactions, p99 in µs, lag in ms].
 const PLOTS = [
   ["Statements a second, by the node that clients asked", s => s[2] * 1000 / s[1], count, mean],
@@ -16,12 +17,12 @@ const PLOTS = [
 ];
 
 let cluster = null, events = [], heardAt = Date.now(), source = null, limited = "";
-const samples = new Map(), digests = new Map(), answeredAt = new Map();
+const samples = new Map(), answeredAt = new Map();
 
 // MARK: Words
 
 function count(n) { return n >= 10000 ? `${+(n / 1000).toPrecision(3)} k` : `${n >= 10 ? Math.round(n) : +n.toFixed(1)}`; }
-function duration(ms) { return ms >= 120000 ? `${Math.round(ms / 60000)} min` : ms >= 1000 ? `${+(ms / 1000).toPrecision(3)} s` : `${+ms.toPrecision(3)} ms`; }
+function duration(ms) { return ms >= 48 * HOUR ? `${Math.round(ms / 24 / HOUR)} days` : ms >= 2 * HOUR ? `${Math.round(ms / HOUR)} h` : ms >= 120000 ? `${Math.round(ms / 60000)} min` : ms >= 1000 ? `${+(ms / 1000).toPrecision(3)} s` : `${+ms.toPrecision(3)} ms`; }
 function sentence(text) { return text.charAt(0).toUpperCase() + text.slice(1) + (text.endsWith(".") ? "" : "."); }
 function size(bytes) {
   const [unit, factor] = [["TiB", 2 ** 40], ["GiB", 2 ** 30]].find(([, factor]) => bytes >= factor) ?? ["MiB", 2 ** 20];
@@ -37,7 +38,7 @@ const isChange = event => event.event === "failover" || event.event === "switcho
 
 const byID = id => document.getElementById(id);
 function make(tag, attributes, ...children) {
-  const isDrawn = ["svg", "path", "line", "text"].includes(tag);
+  const isDrawn = ["svg", "path", "line", "text", "rect", "title"].includes(tag);
   const element = isDrawn ? document.createElementNS("http://www.w3.org/2000/svg", tag) : document.createElement(tag);
   for (const [name, value] of Object.entries(attributes)) element.setAttribute(name, value);
   element.append(...children.flat(2).filter(Boolean));
@@ -56,7 +57,14 @@ function patch(old, next) {
   while (old.childNodes.length > wanted.length) old.lastChild.remove();
 }
 function show(id, ...children) { patch(byID(id), make("div", {}, ...children)); }
-function link(node) { return /^https?:\/\//.test(node.api_url) ? make("a", {href: node.api_url}, `Node ${node.name}`) : `Node ${node.name}`; }
+// Nodes on one machine differ only in their ports.
+function nodeName(id) {
+  const host = node => node.address?.replace(/:\d+$/, ""), node = cluster?.members.find(node => node.name == id);
+  if (!node?.address) return `node ${id}`;
+  return `node ${id} (${cluster.members.some(other => other !== node && host(other) === host(node)) ? node.address : host(node)})`;
+}
+const title = id => "N" + nodeName(id).slice(1);
+function link(node) { return /^https?:\/\//.test(node.api_url) ? make("a", {href: node.api_url}, title(node.name)) : title(node.name); }
 
 // MARK: The cluster
 
@@ -70,17 +78,25 @@ function showCluster() {
   document.body.classList.remove("stale");
   showVerdict(cluster.level, cluster.verdict);
   show("title", `ddbnode · ${cluster.scope}`);
-  show("source", `as node ${cluster.told_by} sees it · ${clock(heardAt)}`);
-  show("problems", cluster.members.filter(node => node.problem).map(node => make("p", {}, make("b", {}, `Node ${node.name} ${node.problem}.`))));
+  show("source", `as ${nodeName(cluster.told_by)} sees it · ${clock(heardAt)}`);
+  show("problems", cluster.members.filter(node => node.problem).map(node => make("p", {}, make("b", {}, `${title(node.name)} ${node.problem}.`))));
   show("notes", [...cluster.notes, ...cluster.sites.map(site => site.if_lost)].map(note => make("p", {}, note)));
   show("limited", limited);
   show("nodes", cluster.members.map(card));
+  showBackups(cluster.backups);
   byID("gateway-section").style.display = cluster.gateways.length ? "block" : "none";
   show("gateways", cluster.gateways.map(gateway =>
     make("p", {}, make("b", {}, gateway.name), `${gateway.address ? ` at ${gateway.address}` : ""}: ${gateway.clients} clients, version ${gateway.version}`)));
   const last = events.findLast(isChange), ago = last && Math.max(1000, Date.now() - Date.parse(last.time));
-  show("change", last && `Earlier, at ${clock(last.time)} (${duration(ago - ago % 1000)} ago): ${last.event} to node ${last.details.to}, ` +
+  show("change", last && `Earlier, at ${clock(last.time)} (${duration(ago - ago % 1000)} ago): ${last.event} to ${nodeName(last.details.to)}, ` +
     `${duration(+last.details.without_writes_ms)} without writes, since ${last.details.why?.split(":")[0]}.`);
+}
+
+function showBackups(backups) {
+  const when = time => time ? `${clock(time)}, ${duration(Math.max(1, Math.floor((Date.now() - Date.parse(time)) / 1000)) * 1000)} ago` : "none yet";
+  if (!backups) return show("backups", make("p", {class: "quiet"}, "No master reports backups. ", make("code", {}, "ddbnode backup enable"), " turns them on."));
+  const facts = [["earliest restorable moment", backups.first_restorable], ["latest restorable moment", backups.last_restorable], ["last drill", backups.last_drill]];
+  show("backups", make("dl", {}, facts.map(([name, time]) => [make("dt", {}, name), make("dd", {}, when(time))])));
 }
 
 function showSilence() {
@@ -93,7 +109,7 @@ function showSilence() {
 function card(node) {
   const level = !node.problem ? "well" : node.state === "unreachable" ? "critical" : "warning";
   const master = cluster.members.find(other => other.role === "leader" && other.timeline === node.timeline);
-  const work = node.role === "leader" ? "takes the writes" : node.role === "witness" ? "votes" : master ? `follows node ${master.name}` : "serves reads";
+  const work = node.role === "leader" ? "takes the writes" : node.role === "witness" ? "votes" : master ? `follows ${nodeName(master.name)}` : "serves reads";
   if (level !== "critical") answeredAt.set(node.name, heardAt);
   const facts = [["address", node.address], ["site", cluster.members.some(other => other.site !== node.site) ? node.site : null], ["vote", node.non_voter ? "none" : null],
     ["last seen", level === "critical" && answeredAt.has(node.name) ? clock(answeredAt.get(node.name)) : null],
@@ -101,11 +117,12 @@ function card(node) {
     ["clients", node.clients], ["lag", node.lag_ms == null ? null : duration(node.lag_ms)],
     ["disk free", node.disk_size_bytes ? `${size(node.disk_free_bytes)} of ${size(node.disk_size_bytes)}` : null],
     ["version", node.version], ["MariaDB", node.database_version?.split("-")[0]]];
+  const progress = node.progress?.replace(cluster.backups?.summary ?? "", "").trim();
   return make("article", {class: `card ${level}`},
     make("header", {}, make("h3", {}, link(node)), make("span", {class: `role ${node.role}`}, ROLES[node.role] ?? node.role)),
     make("p", {class: "level"}, `${SIGNS[level]} ${node.problem ?? work}`),
     make("dl", {}, facts.filter(fact => fact[1] != null).map(([name, value]) => [make("dt", {}, name), make("dd", {}, `${value}`)])),
-    node.progress ? make("p", {}, "↻ " + node.progress.replace(/(\d+) bytes/g, (_, bytes) => `${(bytes / 1048576).toFixed(1)} MiB`))
+    progress ? make("p", {}, "↻ " + progress.replace(/(\d+) bytes/g, (_, bytes) => `${(bytes / 1048576).toFixed(1)} MiB`))
       : node.problem && make("p", {class: "quiet"}, node.health));
 }
 
@@ -156,7 +173,7 @@ function figure([title, value, words, merge], series, start, end, width) {
         isApart(i) && make("text", {x: Math.max(64, x(time) - 3), y: 11, "text-anchor": "end"}, together(i) > 1 ? `${together(i)} changes` : name)]),
       lines.map(([name, points]) => make("path", {d: path(points), ...pen(name)}))),
     make("figcaption", {class: "legend"}, lines.map(([name, points]) =>
-      make("span", {}, make("svg", {width: 26, height: 8, "aria-hidden": true}, make("path", {d: "M0 4h22", ...pen(name)})), `node ${name}: ${now(points)}`))));
+      make("span", {}, make("svg", {width: 26, height: 8, "aria-hidden": true}, make("path", {d: "M0 4h22", ...pen(name)})), `${nodeName(name)}: ${now(points)}`))));
 }
 
 // MARK: Lists
@@ -164,14 +181,7 @@ function figure([title, value, words, merge], series, start, end, width) {
 function showEvents() {
   const shown = events.filter(event => byID("steps").checked || !STEPS.includes(event.event)).reverse();
   show("events", shown.map(event => make("p", {}, make("time", {datetime: event.time}, clock(event.time)),
-    make("span", {class: "quiet"}, `on node ${event.node}`), make(isChange(event) ? "b" : "span", {}, sentence(event.summary)))));
-}
-
-function showDigests() {
-  const rows = [...digests].flatMap(([node, rows]) => rows.map(row => [node, ...row])).sort((a, b) => b[5] - a[5]).slice(0, 15);
-  show("digests", rows.map(([node, , runs, errors, rows, total, p50, p95, p99, , , forwarded, text]) =>
-    make("tr", {}, [text, node, duration(+total), ...[runs, errors, rows].map(n => count(+n)), ...[p50, p95, p99].map(ms => duration(+ms)), count(+forwarded)]
-      .map(cell => make("td", {}, cell)))));
+    make("span", {class: "quiet"}, nodeName(event.node)), make(isChange(event) ? "b" : "span", {}, sentence(event.summary)))));
 }
 
 // MARK: The connection
@@ -181,7 +191,6 @@ const takers = {
   waiting() {},
   cluster(data) { cluster = data; limited = ""; showCluster(); },
   history(data) { events = data; showEvents(); },
-  digests({node, rows}) { digests.set(node, rows); showDigests(); },
   samples({node, rows}) {
     const fresh = rows.map(row => row.map(text => text === null ? null : +text));
     samples.set(node, (samples.get(node) ?? []).filter(s => s[0] < fresh[0][0] && s[0] > fresh.at(-1)[0] - HOUR).concat(fresh));
@@ -197,7 +206,7 @@ function connect() {
   for (const [name, take] of Object.entries(takers)) source.addEventListener(name, message => { heardAt = Date.now(); take(JSON.parse(message.data)); });
   source.onerror = () => {
     if (source.readyState === EventSource.CLOSED) explain();
-    else if (!limited) showSilence();
+    else if (!limited && !isRefused) showSilence();
     source.close();
   };
 }
@@ -208,8 +217,9 @@ async function explain() {
   try {
     const answer = await fetch(place("live"));
     isRefused = answer.status === 401 || answer.status === 403;
+    document.body.classList.toggle("visitor", isRefused);
     if (answer.ok) answer.body.cancel();
-    else limited = `Plots, events and statements are not up to date: ${(await answer.json()).error}`;
+    else if (!isRefused) limited = `Plots, events and statements are not up to date: ${(await answer.json()).error}`;
   } catch { isRefused = false; }
 }
 

@@ -26,6 +26,7 @@ package final class LaneJob: ResultSink {
     private(set) var isAbandoned = false
     /// The connection to resume after a sink has paused the rows.
     var connection: MariaDBConnection?
+    package var connectionID: UInt? { connection?.connectionID }
 
     package init(_ statements: [Statement], refused: @escaping (PoolError) -> Void) {
         self.statements = statements

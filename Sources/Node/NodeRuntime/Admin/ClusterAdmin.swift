@@ -122,6 +122,9 @@ import Telemetry
         switch request {
         case .features: done(.success(.control(.features(Feature.all))))
         case .upgradeState: done(.success(.control(.upgradeState(record: context.upgradeRecord, origin: context.database.server?.files?.origin))))
+        case .sessions: node.monitor.activity.sessionsFetcher.get { done(.success(.control(.sessions($0.rows, gaps: $0.gaps)))) }
+        case .activity(let since, let until):
+            node.monitor.activity.report(since: since.seconds, until: until.seconds) { done($0.map { .control(.activity($0)) }) }
         case .importing(let request): try node.importKeeper.perform(request, done: done)
         case .backup(let request): done(.success(.control(try node.backup.perform(request))))
         case .rotate(let action, let secret):

@@ -117,6 +117,7 @@ import TextProtocol
         case .verify(let request): answer(request)
         case _ where !isMember: send(.failed)
         case .processes: node.clients.listProcesses(includingDatabaseThreads: false) { [weak self] in self?.send(.rows($0)) }
+        case .activity(let request): node.monitor.activity.handle(request, of: Int(id.rawValue)) { [weak self] in self?.send($0 ?? .failed) }
         case .monitoring(let request): node.monitor.handleRequest(request, of: "\(id)") { [weak self] in self?.send($0 ?? .failed) }
         case .command(let line, let sender):
             service.admin.relay.serve(AdminCommand(relayableLine: line), of: name(sender)) { [weak self] in self?.send($0) }

@@ -8,8 +8,9 @@ import StatementGate
 
 /// A session's use of a database connection for one statement. When the lease ends, its pending callbacks and timers are dropped.
 final class ConnectionLease {
+    enum AttemptState { case running, waiting }
     /// The process list shows these states for a commit that waits for a quorum, or waits behind one that does.
-    private static let commitWaitStates: Set<String> = ["Waiting for semi-sync ACK from slave", "Commit", "Waiting for prior transaction to commit"]
+    static let commitWaitStates: Set<String> = ["Waiting for semi-sync ACK from slave", "Commit", "Waiting for prior transaction to commit"]
     /// The number of times that a waiting commit is checked within `replication.ackTimeoutMs`.
     private static let checksPerAckTimeout = 4
 
@@ -24,6 +25,8 @@ final class ConnectionLease {
     var wasInterrupted: Bool = false
     /// The record of the statement that was sent, if it may be DDL.
     var pendingDDL: PendingDDL.Entry? { didSet { pendingDDL?.isInFlight = true } }
+    /// Set while `DDLAttempts` may kill the statement and repeat it.
+    var attemptState: AttemptState?
     /// The reply that is being received.
     var replyStream: ReplyStream?
     private(set) var quorumWait: AppliedPosition.WaitHandle?

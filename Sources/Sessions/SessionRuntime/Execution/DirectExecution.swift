@@ -70,6 +70,8 @@ final class DirectExecution: ResultSink {
         connections = driver.localExecutor.connection
     }
 
+    var runningConnection: MariaDBConnection? { run?.connection }
+
     private var environment: SessionEnvironment { scope.environment }
     private var beganNs: UInt64 { replies.currentStatement?.beganNs ?? EventLoop.nowNanoseconds() }
 

@@ -17,6 +17,8 @@ struct LocalStatement {
     var mayBeRerouted = false
     var unknownTableError: ReplyError?
     var options = RunOptions()
+    /// Whether an `UNLOCK TABLES` is sent right behind the statement.
+    var runsUnderLock: Bool = false
     var hasPassedFailoverChecks: Bool = false
     /// Whether `DDLRecorder` has examined the statement, and the record that it has made, if any.
     var isCheckedForDDL: Bool = false

@@ -27,6 +27,8 @@ final class SharedReads {
     private var environment: SessionEnvironment { scope.environment }
     var isRunning: Bool { runningJob != nil }
 
+    var runningConnectionID: UInt? { runningJob?.connectionID }
+
     /// Runs the read on a lane, in one batch with the suitable reads queued behind it. Returns false if the read cannot use a lane.
     func runOnLaneIfSuitable(_ first: LocalStatement, login: @autoclosure () -> DatabaseAccount?) -> Bool {
         guard first.mayRetry, scope.localState.settingsToReplay == nil, !environment.sharedState.schema.mayHaveSessionView,

@@ -61,7 +61,9 @@ struct StatementRunner {
             case .allowed: executeUnlessCancelled(named, lease)
             case .allowedUnderLock:
                 if let error = lease.cancellation(of: named) { return lease.query("UNLOCK TABLES") { _ in refuse(named, error) } }
-                execute(named, lease)
+                var locked: LocalStatement = named
+                locked.runsUnderLock = true
+                execute(locked, lease)
                 // UNLOCK TABLES is pipelined behind the statement, and runs even if the statement fails.
                 lease.connection.query("UNLOCK TABLES") { _ in }
             case .refused(let error): refuse(named, error)
@@ -213,7 +215,11 @@ struct StatementRunner {
         if environment.role == .master, scope.state.isDriverClient { prepared.unpinSQL = pinValues(of: statement, on: connection) }
         let probe: InsertIDProbe? = prepared.unpinSQL == nil ? connections.makeInsertIDProbe(for: statement.statement) : nil
         if let entry = statement.pendingDDL { lease.pendingDDL = entry }
-        connection.execute(statement.statement.sql, as: statement.statement.form, awaitReply(to: prepared, lease, probe))
+        let stream: ReplyStream = awaitReply(to: prepared, lease, probe)
+        if statement.pendingDDL != nil, let attempts = DDLAttempts(prepared, lease, stream, scope, mode: connections.lexicalMode) {
+            return attempts.begin()
+        }
+        connection.execute(statement.statement.sql, as: statement.statement.form, stream)
         probe?.send(on: connection)
     }
 

@@ -155,6 +155,20 @@ import Telemetry
         }
     }
 
+    /// Finds what each session does. The sample is completed on the HTTP loop.
+    ///
+    /// - Parameter weightMs: the time that it stands for in the history, or nil if an operator has asked for it.
+    package func sampleActivity(weightMs: Int?, _ done: @escaping @LoopActor @Sendable (ActivitySample) -> Void) {
+        let beganMs: Int = EventLoop.nowMs()
+        collectFromAllLoops({ $0.sessions.values.compactMap { $0.sample(weightMs: weightMs ?? 0) } }) { [httpLoop] found in
+            httpLoop.post {
+                $0.activityProbe.complete(found.flatMap(\.self), seenAtMs: beganMs, isForOperator: weightMs == nil) { sample in
+                    LoopActor.post { done(sample) }
+                }
+            }
+        }
+    }
+
     /// Calls `done` with rows of `DigestTable.columnNames`, which are built on the HTTP loop.
     package func listDigests(most: Int, _ done: @escaping @LoopActor @Sendable ([[String?]]) -> Void) {
         httpLoop.post { [allLoops] _ in

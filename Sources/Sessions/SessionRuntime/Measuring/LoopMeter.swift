@@ -1,11 +1,23 @@
+import ClusterModel
+import NodeLogging
 import Synchronization
 package import Telemetry
 
 /// The statistics of one loop. Only that loop writes them, and other threads can read them however busy it is.
 package final class LoopMeter: Sendable {
+    /// What has run on this node's database since `takeRecent`.
+    private struct Recent {
+        var digests: DigestTable = DigestTable()
+        var marks: [ActivityMark] = []
+        var isBusy: Bool = false
+    }
+
+    private static let marksMax: Int = 10
     /// The node's own loop takes this lock and must not be delayed, so hold it only to update or copy the counters.
     private let lockedCounters = Mutex(LoopCounters())
     private let lockedDigestTable = Mutex(DigestTable())
+
+    private let lockedRecent: Mutex<Recent> = Mutex(Recent())
 
     package init() {}
 
@@ -20,6 +32,27 @@ package final class LoopMeter: Sendable {
             if isSlow { $0.slowStatementCount += 1 }
         }
         lockedDigestTable.withLock { $0.add(run, shape: statement.shapeHash) { statement.digestText() } }
+    }
+
+    func addRecent(_ statement: MeasuredStatement, _ run: StatementMeasurement) {
+        lockedRecent.withLock {
+            $0.isBusy = true
+            $0.digests.add(run, shape: statement.shapeHash) { statement.digestText() }
+            guard statement.changesSchema, !run.hasFailed, $0.marks.count < Self.marksMax else { return }
+            $0.marks.append(ActivityMark(unixSeconds: Moment.now.seconds, .schema, statement.digestText()))
+        }
+    }
+
+    func statementIsRunning() { lockedRecent.withLock { $0.isBusy = true } }
+
+    /// Whether a statement has run since the last call.
+    package func takeBusyFlag() -> Bool { lockedRecent.withLock { exchange(&$0.isBusy, with: false) } }
+
+    package func takeRecent() -> ActivityTotals {
+        let recent: Recent = lockedRecent.withLock { exchange(&$0, with: Recent()) }
+        var totals: ActivityTotals = ActivityTotals()
+        (totals.statements, totals.marks) = (recent.digests.activity, recent.marks)
+        return totals
     }
 
     func addReplay(isCompleted: Bool) {

@@ -19,6 +19,7 @@ final class MeasuredReplies: ReplySink {
     var currentStatement: MeasuredStatement?
     /// The reads that follow `currentStatement` in the same batch (see `SharedReads`).
     var batchedReads: [MeasuredStatement] = []
+    private(set) var heldStatements: HeldStatements = HeldStatements()
     private var currentRun = StatementMeasurement()
     /// Set while the current statement lists server variables.
     private var endpointFilter: EndpointFilter?
@@ -65,6 +66,9 @@ final class MeasuredReplies: ReplySink {
         parsingTracker.willExecute(statement)
     }
 
+    /// Accounts for the time since the last sample.
+    func sampled(weightMs: Int) { currentRun.sampledUs += weightMs * 1000 }
+
     func markAsDirect() { currentRun.isDirect = true }
 
     /// Records the current statement's statistics. A forwarded statement is counted only on the node that its client is connected to.
@@ -76,10 +80,12 @@ final class MeasuredReplies: ReplySink {
         endpointFilter = nil
         guard let statement = currentStatement.take() else { return }
         if isAnswered, !batchedReads.isEmpty { self.currentStatement = batchedReads.removeFirst() }
-        // A slave measures its own clients. A gateway has no audit log or slow log, and is not trusted with them.
-        guard !scope.state.isForwarded || scope.gateway != nil else { return }
         ended.durationUs = statement.elapsedMicroseconds
         ended.hasFailed = ended.hasFailed || !isAnswered
+        if !ended.isForwarded, !scope.environment.conditions.isGateway { scope.environment.meter.addRecent(statement, ended) }
+        if scope.mayHoldLocks { heldStatements.add(statement) } else { heldStatements.clear() }
+        // A slave measures its own clients. A gateway has no audit log or slow log, and is not trusted with them.
+        guard !scope.state.isForwarded || scope.gateway != nil else { return }
         let slowMs = scope.environment.settings.log.slowQueryThresholdMs
         let isSlow = slowMs > 0 && ended.durationUs >= slowMs * 1000
         scope.environment.meter.add(statement, ended, isSlow: isSlow)
@@ -173,6 +179,7 @@ final class MeasuredReplies: ReplySink {
         guard capture == nil else { return }
         if end.insertID != 0 { summary.insertID = end.insertID }
         hadConditions = end.warningCount > 0
+        if end.status?.contains(.noIndexUsed) == true { currentRun.isWithoutIndex = true }
         // The message of an UPDATE has the number of matched rows.
         if isSummarizing { end.infoMessage.withUnsafeBytes { _ = summarize($0) } }
         guard summarize(2 + end.warningCount << 8, end.affectedRows, end.insertID) else { return }

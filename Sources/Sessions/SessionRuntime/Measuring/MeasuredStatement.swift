@@ -4,11 +4,15 @@ import Telemetry
 
 /// The timing and classification of a client's statement, from the start of its processing until its reply.
 struct MeasuredStatement: Sendable {
-    let sql: [UInt8]
+    private(set) var sql: [UInt8]
     let beganNs = EventLoop.nowNanoseconds()
     private var classification: (classes: StatementClasses, mode: LexicalMode)?
     private(set) var shapeHash: UInt64 = 0
     private var isSingleStatement = false
+    /// Whether it is DDL on something other than a temporary table.
+    private(set) var changesSchema: Bool = false
+    /// Whether it is one read or write that calls no stored program.
+    private(set) var isExplainable: Bool = false
 
     init(_ sql: [UInt8]) { self.sql = sql }
 
@@ -16,12 +20,24 @@ struct MeasuredStatement: Sendable {
         classification = (what.classes, mode)
         shapeHash = what.shapeHash
         isSingleStatement = what.statementCount == 1
+        let group: StatementGroup = group
+        changesSchema = group == .definition && !what.sessionFacts.contains(.temporaryTable)
+        isExplainable =
+            isSingleStatement && (group == .read || group == .write)
+            && what.sessionFacts.isDisjoint(with: [.callsRoutine, .callsFunction, .callsSleepOrBenchmark])
     }
 
     /// Discards the classification after a syntax error, because an unbalanced quote makes values look like identifiers.
     mutating func discardClassification() {
         classification = nil
         shapeHash = 0
+    }
+
+    /// The statement with as much of its text as a digest reads.
+    var shortened: MeasuredStatement {
+        var copy: MeasuredStatement = self
+        if sql.count > DigestText.readBytesMax { copy.sql = Array(sql.prefix(DigestText.readBytesMax)) }
+        return copy
     }
 
     var elapsedMicroseconds: Int { Int((EventLoop.nowNanoseconds() - beganNs) / 1000) }

@@ -2,6 +2,7 @@ import BinlogFormat
 package import BlockingClient
 package import ClusterModel
 import Digests
+import NodeLogging
 
 /// Cuts committed transactions into segments, and stores them. After an error, the writer must be replaced.
 package final class ArchiveWriter {

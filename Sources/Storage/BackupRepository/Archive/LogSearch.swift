@@ -2,6 +2,7 @@ package import AdminAPI
 import BinlogFormat
 package import BlockingClient
 import ClusterModel
+import NodeLogging
 import StatementGate
 
 /// Finds changes in the archive.

@@ -2,6 +2,7 @@ package import BlockingClient
 import ClusterModel
 import JSONCoding
 package import NodeConfig
+import NodeLogging
 import SystemIO
 
 struct AccessKeys: Equatable, Sendable {

@@ -171,7 +171,8 @@ import Testing
             "failover.replay", "failover.whenUnavailable",
             "failover.databaseTimeoutMs", "mysql.multiStatements", "tls.clients", "tls.certificate", "tls.key", "tls.authorities", "tls.revocations",
             "tls.operators", "tls.version", "tls.ciphers", "tls.groups", "log.auditBytesMax", "cluster.secret", "cluster.secretFile",
-            "cluster.formerSecretFile", "log.slowMs", "http.tags", "gateway.key", "gateway.keyFile", "http.plainProbes", "database.memoryBytes",
+            "cluster.formerSecretFile", "log.slowMs", "log.planMs", "http.tags", "gateway.key", "gateway.keyFile", "http.plainProbes",
+            "database.memoryBytes",
             "site", "failover.votes", "failover.preferredSite", "failover.preferredSiteWaitMs", "replication.acks",
         ]
         for key in SettingKey.all {

@@ -1,5 +1,6 @@
 import BlockingClient
 import ClusterModel
+import NodeLogging
 import Synchronization
 import Testing
 

@@ -2,6 +2,7 @@ import BlockingClient
 import ClusterModel
 import Digests
 import NodeConfig
+import NodeLogging
 import StatementGate
 import Synchronization
 import Testing

@@ -3,6 +3,7 @@ import BlockingClient
 import ClusterModel
 import Digests
 import NodeConfig
+import NodeLogging
 import Synchronization
 
 @testable import BackupRepository

@@ -1,0 +1,49 @@
+import AdminAPI
+package import ClusterModel
+import Glibc
+import JSONCoding
+import Maintenance
+import NodeLogging
+import SystemIO
+import Telemetry
+
+/// `ddbnode top`.
+package struct TopClient {
+    private static let refreshMs: Int = 1000
+
+    private let client: ClusterClient
+    private let terminal: Terminal
+
+    package init(_ client: ClusterClient, _ terminal: Terminal) { (self.client, self.terminal) = (client, terminal) }
+
+    private func send(_ request: AdminRequest) throws(CommandFailure) -> AdminReply {
+        let cluster: ClusterOverview = try client.overview()
+        guard cluster.member(cluster.reportedBy)?.features.contains(.controlMessages) != false else {
+            throw CommandFailure("node \(cluster.reportedBy) runs an older release, which lacks this command")
+        }
+        return try client.send(request, to: cluster.reportedBy)
+    }
+
+    package func showPeriod(since: Moment, until: Moment) throws(CommandFailure) {
+        guard case .activity(let report) = try send(.activity(since: since, until: until)) else {
+            throw CommandFailure("the node's reply is malformed")
+        }
+        terminal.result(TopScreen.lines(report), json: report.json)
+    }
+
+    private func present() throws(CommandFailure) -> (lines: [String], json: JSON) {
+        guard case .sessions(let rows, let gaps) = try send(.sessions) else { throw CommandFailure("the node's reply is malformed") }
+        return (TopScreen.lines(rows, gaps: gaps), rows.json(gaps: gaps))
+    }
+
+    /// On a terminal, this runs until it is interrupted.
+    package func showPresent() throws(CommandFailure) {
+        var (lines, json): ([String], JSON) = try present()
+        guard !terminal.printsJSON, isatty(STDOUT_FILENO) == 1 else { return terminal.result(lines, json: json) }
+        while true {
+            terminal.fillScreen(["\(Moment.now.text). Press Ctrl-C to end.", ""] + lines)
+            SystemThread.pause(milliseconds: Self.refreshMs)
+            do throws(CommandFailure) { (lines, json) = try present() } catch { lines = [error.message] }
+        }
+    }
+}

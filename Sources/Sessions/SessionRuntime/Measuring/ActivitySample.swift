@@ -1,0 +1,119 @@
+import StatementGate
+package import Telemetry
+
+/// Joins what the sessions know with what the database knows, to find each statement's wait and its blocker.
+package struct ActivitySample: Sendable {
+    /// A connection of the database that runs a statement, or has a transaction.
+    private struct Thread {
+        let id: UInt, queryID: String, user: String, state: String
+        let elapsedMs: Int
+        let isRunning: Bool, waitsForRow: Bool
+        let blocker: UInt?, isBlockerGuessed: Bool
+        let progressPercent: Int?
+        /// The statement, if replication runs DDL.
+        let replicatedSQL: String?
+
+        init?(_ row: [String?]) {
+            guard row.count == 11, let id = row[0].flatMap({ UInt($0) }) else { return nil }
+            (self.id, queryID, user, state, elapsedMs) = (id, row[1] ?? "", row[2] ?? "", row[3] ?? "", Int(row[4] ?? "") ?? 0)
+            (isRunning, waitsForRow, blocker, isBlockerGuessed) = (row[5] == "1", row[6] == "1", row[7].flatMap { UInt($0) }, row[8] == "1")
+            (progressPercent, replicatedSQL) = (Int(row[9] ?? "").flatMap { $0 > 0 ? $0 : nil }, row[10])
+        }
+    }
+
+    /// A statement that is younger counts as running, because it may end before the database answers.
+    static let waitMsMin: Int = 10
+
+    /// A transaction that has only read has the ID 0, so its locks cannot be told from those of another such transaction. An `ALTER` in place
+    /// reports its progress only in a counter of the whole server.
+    static let threadsSQL: String = """
+        SELECT p.ID, p.QUERY_ID, p.USER, p.STATE, FLOOR(p.TIME_MS), p.COMMAND <> 'Sleep', MAX(t.trx_state = 'LOCK WAIT'), \
+        COALESCE(MIN(IF(b.trx_state = 'LOCK WAIT', NULL, b.trx_mysql_thread_id)), MIN(b.trx_mysql_thread_id)), \
+        MIN(t.trx_id * SIGN(b.trx_id) = 0) AND COUNT(DISTINCT b.trx_mysql_thread_id) > 1, \
+        FLOOR(IF(p.PROGRESS > 0, p.PROGRESS, IF(p.STATE = 'altering table', (SELECT VARIABLE_VALUE / 100 FROM information_schema.GLOBAL_STATUS \
+        WHERE VARIABLE_NAME = 'INNODB_ONLINEDDL_PCT_PROGRESS'), 0))), \
+        IF(p.USER = 'system user' AND p.TIME_MS > 0 AND p.INFO RLIKE '^(?s)(\\\\s|/\\\\*.*?\\\\*/)*(ALTER|CREATE|OPTIMIZE)\\\\s', LEFT(p.INFO, 4000), NULL) \
+        FROM information_schema.PROCESSLIST p LEFT JOIN information_schema.INNODB_TRX t ON t.trx_mysql_thread_id = p.ID \
+        LEFT JOIN information_schema.INNODB_LOCK_WAITS w ON w.requesting_trx_id = t.trx_id AND t.trx_state = 'LOCK WAIT' \
+        LEFT JOIN information_schema.INNODB_TRX b ON b.trx_id = w.blocking_trx_id AND b.trx_lock_structs > 0 AND b.trx_mysql_thread_id <> p.ID \
+        WHERE p.ID <> CONNECTION_ID() AND (p.COMMAND <> 'Sleep' OR t.trx_state IS NOT NULL) GROUP BY p.ID LIMIT 5000
+        """
+
+    /// One row for each session, and then those of blockers and of replication.
+    package private(set) var rows: [SessionActivity]
+    /// The plain statements that are running now, with the database's ID for each.
+    private(set) var explainable: [(row: SessionActivity, queryID: String)] = []
+    /// The plans that were taken with this sample, by digest text.
+    package internal(set) var plans: [String: [DigestActivity.PlanRow]] = [:]
+
+    /// - Parameters:
+    ///   - answer: the result of `threadsSQL`, or empty if the database was not asked.
+    ///   - delayMs: the time between the two views. A statement that is younger in the database is another one.
+    init(_ sessions: [ActiveSession], answer: [[String?]], delayMs: Int) {
+        let threads: [Thread] = answer.compactMap(Thread.init)
+        let threadsByID: [UInt?: Thread] = Dictionary(threads.map { ($0.id, $0) }) { first, _ in first }
+        // Only the first commit of a group shows this state.
+        let isQuorumAwaited: Bool = threads.contains { $0.state.contains("semi-sync") }
+        rows = []
+        for session in sessions {
+            var row: SessionActivity = session.activity
+            (row.statement, row.isDDL) = ((session.running ?? session.held.last)?.digestText(), session.running?.group == .definition)
+            if row.cause == .running, let thread = threadsByID[row.connection], thread.isRunning, thread.elapsedMs >= delayMs {
+                row.cause = Self.cause(of: thread, isQuorumAwaited: isQuorumAwaited)
+                (row.blocker, row.isBlockerGuessed, row.progressPercent) = (thread.blocker, thread.isBlockerGuessed, thread.progressPercent)
+                if row.cause == .running, session.running?.isExplainable == true { explainable.append((row, thread.queryID)) }
+            }
+            rows.append(row)
+        }
+        findMetadataBlockers(sessions, threads)
+        let unlisted: Set<UInt> = Set(rows.compactMap(\.blocker) + threads.filter { $0.replicatedSQL != nil }.map(\.id)).subtracting(
+            rows.compactMap(\.connection))
+        rows += unlisted.sorted().map { Self.row(ofConnection: $0, threadsByID[$0]) }
+    }
+
+    private static func cause(of thread: Thread, isQuorumAwaited: Bool) -> WaitCause {
+        if thread.waitsForRow { return .rowLock }
+        if thread.state.hasPrefix("Waiting for"), thread.state.hasSuffix(" lock") || thread.state.hasSuffix("table flush") { return .metadataLock }
+        return isQuorumAwaited && ConnectionLease.commitWaitStates.contains(thread.state) ? .quorum : .running
+    }
+
+    private static func row(ofConnection id: UInt, _ thread: Thread?) -> SessionActivity {
+        var row: SessionActivity = SessionActivity()
+        row.connection = id
+        guard let thread else { return row }
+        (row.user, row.elapsedMs, row.progressPercent) = (
+            thread.replicatedSQL == nil ? thread.user : "replication", thread.elapsedMs, thread.progressPercent
+        )
+        row.cause = thread.isRunning ? cause(of: thread, isQuorumAwaited: false) : nil
+        // The session's mode of quoting is not known, so the text ends before any value.
+        row.statement = thread.replicatedSQL.map {
+            $0.replacing(/(?s)\/\*.*?\*\//, with: " ").prefix { !"'\"(#".contains($0) }.split(whereSeparator: \.isWhitespace).prefix(3).joined(
+                separator: " ") + " ..."
+        }
+        return row
+    }
+
+    /// Without a plugin, the server does not say who holds a metadata lock, so the tables in the sessions' statements are compared.
+    private mutating func findMetadataBlockers(_ sessions: [ActiveSession], _ threads: [Thread]) {
+        let waiters: [Int] = rows.indices.filter { rows[$0].cause == .metadataLock }
+        guard !waiters.isEmpty else { return }
+        func age(_ index: Int) -> Int { rows[index].transactionMs ?? rows[index].elapsedMs }
+        let oldestFirst: [Int] = rows.indices.filter { rows[$0].connection != nil }.sorted { age($0) > age($1) }
+        let (mentioned, claimed): ([Set<String>], [Set<String>]) = (sessions.map(\.mentionedTables), sessions.map(\.claimedTables))
+        let holders: [Int] = oldestFirst.filter { rows[$0].cause != .metadataLock }
+        let claimants: [Int] = oldestFirst.filter { !claimed[$0].isEmpty }
+        let known: Set<UInt?> = Set(rows.map(\.connection))
+        let outsider: UInt? = threads.first { !$0.isRunning && !known.contains($0.id) }?.id
+        for waiter in waiters {
+            let isClaiming: Bool = !claimed[waiter].isEmpty
+            let named: Int? =
+                isClaiming
+                ? holders.first { !mentioned[$0].isDisjoint(with: claimed[waiter]) }
+                : claimants.first { !claimed[$0].isDisjoint(with: mentioned[waiter]) }
+            // A view, a trigger or a foreign key leads to tables that a statement does not name.
+            let guess: Int? = (isClaiming ? holders : claimants).first { age($0) > rows[waiter].elapsedMs }
+            rows[waiter].blocker = (named ?? guess).flatMap { rows[$0].connection } ?? outsider
+            rows[waiter].isBlockerGuessed = named == nil && rows[waiter].blocker != nil
+        }
+    }
+}

@@ -1,0 +1,1 @@
+"""ddbnode top, the dashboard's view of it, and DDL that waits for its lock."""

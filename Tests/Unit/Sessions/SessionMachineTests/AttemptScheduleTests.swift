@@ -1,0 +1,32 @@
+import SessionMachine
+import StatementGate
+import Testing
+
+struct AttemptScheduleTests {
+    @Test(arguments: [
+        ("/* why */ alter online table t add c int comment 'wait'", true), ("CREATE UNIQUE INDEX i ON t (`wait`)", true), ("TRUNCATE t", true),
+        ("ALTER TABLE t WAIT 5 ADD c INT", false), ("ALTER TABLE t DROP PARTITION p", false), ("CREATE TABLE t SELECT f()", false),
+        ("SET STATEMENT lock_wait_timeout=1 FOR DROP TABLE t", false), ("DROP TABLE t /*!99999 NOWAIT */", false), ("DROP DATABASE d", false),
+        ("ALTER TABLE t " + String(repeating: "ADD c INT, ", count: 200) + "FORCE PARTITION BY KEY ()", false),
+    ])
+    func `only the listed kinds are repeated`(sql: String, isRepeated: Bool) {
+        #expect(AttemptSchedule.mayRepeat(Array(sql.utf8), mode: LexicalMode(sqlMode: "")) == isRepeated)
+    }
+
+    @Test func `an attempt that waits is killed, unless it has worked`() {
+        var schedule = AttemptSchedule(attemptMs: 150, nowMs: 0)
+        #expect([100, 150].map { schedule.observed(isWaiting: true, hasOldBlocker: true, nowMs: $0) } == [.watch, .kill])
+        schedule.attemptBegan(nowMs: 1000)
+        #expect([1200, 1400].map { schedule.observed(isWaiting: false, hasOldBlocker: true, nowMs: $0) } == [.watch, .letRun])
+    }
+
+    @Test func `the last attempt ends at the session's timeout`() {
+        var schedule = AttemptSchedule(attemptMs: 150, nowMs: 0)
+        schedule.attemptWasKilled(lockWaitMs: 1000, statementMs: 0, nowMs: 150)
+        #expect([800, 850].map(schedule.next) == [.pause, .attempt])
+        schedule.attemptWasKilled(lockWaitMs: 1000, statementMs: 0, nowMs: 990)
+        #expect([995, 1000].map(schedule.next) == [.pause, .lockWaitTimeout])
+        schedule.attemptWasKilled(lockWaitMs: 9000, statementMs: 500, nowMs: 150)
+        #expect([400, 500].map(schedule.next) == [.pause, .statementTimeout])
+    }
+}
