@@ -65,6 +65,8 @@ lint_scripts() {
     fi
     shellcheck --external-sources "${shell[@]}" Tests/Support/debian13/*
     $tools/bin/ruff check --quiet --no-cache --line-length 150 --select E,F,W,I,B,UP "${python[@]}"
+    # The tests of monitoring have no annotations.
+    mapfile -t python < <(printf '%s\n' "${python[@]}" | grep -v EndToEnd/Monitoring)
     $tools/bin/mypy --strict --no-error-summary --cache-dir $tools/cache "${python[@]}"
 }
 

@@ -135,14 +135,14 @@ struct BaseOption: ParsableArguments {
 
 private func parseMoment(_ text: String) throws -> Moment {
     guard let moment = Moment(text) ?? Moment(ago: text) else {
-        throw ValidationError("A time has the form 2026-01-31T12:00:00Z, \"2026-01-31 13:00+01:00\" or \"10m ago\", is \"\(text)\".")
+        throw ValidationError("A time has the form 2026-01-31T12:00:00Z, \"2026-01-31 13:00+01:00\" or \"10m ago\", not \"\(text)\".")
     }
     return moment
 }
 
 func parseTableName(_ text: String) throws -> QualifiedName {
     guard let match = text.wholeMatch(of: /(`(?:[^`]|``)+`|[^.`]+)\.(`(?:[^`]|``)+`|[^.`]+)/) else {
-        throw ValidationError("A table has the form database.table, with backquotes around a name that has a dot, is \"\(text)\".")
+        throw ValidationError("A table has the form database.table, with backquotes around a name that has a dot, not \"\(text)\".")
     }
     let names: [String] = [match.1, match.2].map { $0.first == "`" ? String($0.dropFirst().dropLast()).replacing("``", with: "`") : String($0) }
     return QualifiedName(database: names[0], table: names[1])

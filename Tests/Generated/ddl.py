@@ -19,7 +19,8 @@ ENDINGS = ["COMMIT", "COMMIT", "ROLLBACK", "kill", "lock_wait_timeout", "max_sta
 
 
 def creation(table: str) -> list[str]:
-    return [f"CREATE TABLE IF NOT EXISTS {table} (id INT PRIMARY KEY, n INT, s VARCHAR(20))", f"INSERT IGNORE INTO {table} (id, n) VALUES (1, 300), (2, 300)"]
+    return [f"CREATE TABLE IF NOT EXISTS {table} (id INT PRIMARY KEY, n INT, s VARCHAR(20))",
+            f"INSERT IGNORE INTO {table} (id, n) VALUES (1, 300), (2, 300)"]
 
 
 def statement(dice: Random, table: str) -> str:
@@ -28,7 +29,8 @@ def statement(dice: Random, table: str) -> str:
         f"ADD {column} INT DEFAULT 7", f"ADD IF NOT EXISTS {column} INT", f"DROP {column}", f"ADD KEY {column} (n)", "ADD UNIQUE (n)", "FORCE",
         "MODIFY n TINYINT", "MODIFY n BIGINT, ALGORITHM=COPY", f"ADD FOREIGN KEY (id) REFERENCES {other} (id)", "COMMENT 'nowait'"])
     return dice.choice([
-        *[f"ALTER TABLE {table} {alteration}"] * 6, f"/* a migration */ alter table `{table}` {alteration}", f"ALTER IGNORE TABLE {table} MODIFY n TINYINT",
+        *[f"ALTER TABLE {table} {alteration}"] * 6, f"/* a migration */ alter table `{table}` {alteration}",
+        f"ALTER IGNORE TABLE {table} MODIFY n TINYINT",
         f"ALTER TABLE {table} WAIT 1 {alteration}", f"CREATE INDEX {column} ON {table} (s)", f"DROP INDEX IF EXISTS {column} ON {table}",
         f"TRUNCATE {table}", f"RENAME TABLE {table} TO z, z TO {table}", f"DROP TABLE IF EXISTS {table}, missing"])
 

@@ -25,7 +25,7 @@ package struct TopClient {
     }
 
     package func showPeriod(since: Moment, until: Moment) throws(CommandFailure) {
-        guard case .activity(let report) = try send(.activity(since: since, until: until)) else {
+        guard case .activity(let report) = try send(.activity(since: max(since, Moment(seconds: 0)), until: max(until, Moment(seconds: 0)))) else {
             throw CommandFailure("the node's reply is malformed")
         }
         terminal.result(TopScreen.lines(report), json: report.json)

@@ -45,7 +45,7 @@ struct OperatorRequest {
             let times: [Moment?] = [request.query["since"], request.query["until"]].map {
                 $0.map { Moment($0) ?? Moment(ago: $0 + " ago") } ?? Moment(seconds: Moment.now.seconds + 1)
             }
-            guard let since = times[0], let until = times[1] else {
+            guard let since = times[0], let until = times[1], request.query["since"] != nil || request.query["until"] == nil else {
                 return sendError(.badRequest, "since and until are times, such as 2026-01-31T12:00:00Z, or ages, such as 2h")
             }
             environment.admin.perform(.control(request.query["since"] == nil ? .sessions : .activity(since: since, until: until)), for: client) {

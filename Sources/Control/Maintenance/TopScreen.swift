@@ -4,11 +4,11 @@ package import Telemetry
 /// The text of `ddbnode top`.
 package enum TopScreen {
     private static let statementsMax: Int = 12
-private static let explanations: [WaitCause: String] = [
-.quorum: "Commits waited for a slave to store them. The slaves' disks or the network were slow.",
-.pool: "All connections of pool.connectionsMax were in use. The statements that were running held them.",
-.throttle: "The master slowed writes, because the slaves applied them too slowly.",
-]
+    private static let explanations: [WaitCause: String] = [
+        .quorum: "Commits waited for a slave to store them. The slaves' disks or the network were slow.",
+        .pool: "All connections of pool.connectionsMax were in use. The statements that were running held them.",
+        .throttle: "The master slowed writes, because the slaves applied them too slowly.",
+    ]
 
     private static func duration(us: Int) -> String {
         let (value, unit): (Double, String) =
@@ -51,7 +51,8 @@ private static let explanations: [WaitCause: String] = [
         return [
             span + "all statements together took \(duration(us: time.totalUs)):  \(time.text).",
             "The busiest \(period.stepSeconds) s began at \(Moment(seconds: start).text), and took \(duration(us: busiest.totalUs)): \(busiest.text).",
-        ] + time.parts.filter { $0.us * 5 >= time.totalUs }.compactMap { explanations[$0.cause] } + report.gaps + ["", table[0]] + zip(table.dropFirst(), shown).flatMap { [$0] + details($1.value).map { "    " + $0 } } + changes
+        ] + time.parts.filter { $0.us * 5 >= time.totalUs }.compactMap { explanations[$0.cause] } + report.gaps + ["", table[0]]
+            + zip(table.dropFirst(), shown).flatMap { [$0] + details($1.value).map { "    " + $0 } } + changes
     }
 
     private static func cells(_ text: String, _ activity: DigestActivity) -> [String?] {

@@ -59,7 +59,9 @@ extension Int {
 extension LatencyHistogram: Codable {
     package init(from decoder: any Decoder) throws {
         let numbers: [Int] = try [Int](from: decoder)
-        guard numbers.count >= 2 else { throw DecodingError.dataCorrupted(DecodingError.Context(codingPath: [], debugDescription: "no histogram")) }
+        guard numbers.count >= 2, numbers.allSatisfy((0..<1 << 50).contains) else {
+            throw DecodingError.dataCorrupted(DecodingError.Context(codingPath: [], debugDescription: "no histogram"))
+        }
         (totalUs, longestUs) = (numbers[0], numbers[1])
         for place in stride(from: 2, to: numbers.count - 1, by: 2) where bucketCounts.indices.contains(numbers[place]) {
             bucketCounts[numbers[place]] = numbers[place + 1]

@@ -136,8 +136,8 @@ final class ImportDriver {
             if isReverse, let problem = try ReverseReplication.problem(of: source) {
                 try ReverseReplication.redirect(source, to: cluster)
                 throw .transient("the source does not follow the cluster: \(problem)")
-}
-} catch {
+            }
+        } catch {
             watchedSource = nil
             if isReverse, record[.sourceWrites].isEmpty { throw error }
         }

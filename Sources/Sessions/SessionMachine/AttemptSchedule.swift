@@ -22,7 +22,7 @@ package struct AttemptSchedule: Sendable {
     private var attemptBeganMs: Int = 0
     /// When the attempt was last seen doing something other than waiting, or else when it began.
     private var lastWorkMs: Int = 0
-    private var killedMs: Int = 0
+    private var killedMs: Int?
     private var lockWaitMs: Int = 0, statementMs: Int = 0
 
     package init(attemptMs: Int, nowMs: Int) { (shortestMs, self.attemptMs, beganMs) = (attemptMs, attemptMs, nowMs) }
@@ -32,7 +32,7 @@ package struct AttemptSchedule: Sendable {
         let text: String = DigestText.of(sql, mode: mode, classes: []).uppercased()
         let words: [Substring] = text.split { !$0.isLetter && !"_`".contains($0) }
         let kinds: Regex<Substring> =
-            /(?:ALTER (?:ONLINE |IGNORE )*TABLE|RENAME TABLE|TRUNCATE|DROP (?:TABLE|INDEX|TRIGGER)|CREATE (?:OR REPLACE )?(?:UNIQUE |FULLTEXT |SPATIAL )?INDEX)\b/
+            /(?:ALTER (?:ONLINE |IGNORE )*TABLE|RENAME TABLE|TRUNCATE|DROP (?:TABLE|INDEX)|CREATE (?:OR REPLACE )?(?:UNIQUE |FULLTEXT |SPATIAL )?INDEX)\b/
         let excluded: Set<Substring> = ["WAIT", "NOWAIT", "PARTITION", "PARTITIONING", "TABLESPACE"]
         // A digest is cut after 1 KiB.
         let isWhole: Bool = !text.hasSuffix(" ...") || !excluded.contains { String(decoding: sql, as: UTF8.self).uppercased().contains($0) }
@@ -52,17 +52,19 @@ package struct AttemptSchedule: Sendable {
         guard lastWorkMs - attemptBeganMs <= Self.workMsMax else { return .letRun }
         guard isWaiting, nowMs - lastWorkMs >= (hasOldBlocker ? shortestMs : attemptMs) else { return .watch }
         attemptMs = hasOldBlocker ? shortestMs : min(2 * attemptMs, max(shortestMs, Self.attemptMsMax))
+        killedMs = nowMs
         return .kill
     }
 
     /// - Parameter statementMs: the session's `max_statement_time`, or 0 for none.
-    package mutating func attemptWasKilled(lockWaitMs: Int, statementMs: Int, nowMs: Int) {
-        (self.lockWaitMs, self.statementMs, killedMs) = (lockWaitMs, statementMs, nowMs)
-    }
+    package mutating func setTimeouts(lockWaitMs: Int, statementMs: Int) { (self.lockWaitMs, self.statementMs) = (lockWaitMs, statementMs) }
 
-    package func next(nowMs: Int) -> Step {
+    /// - Parameter isBehindAnother: whether an earlier statement on one of its tables is still in its attempts.
+    package func next(isBehindAnother: Bool, nowMs: Int) -> Step {
         if statementMs > 0, statementMs < lockWaitMs, nowMs - beganMs >= statementMs { return .statementTimeout }
         let deadlineMs: Int = beganMs + lockWaitMs
+        if isBehindAnother { return nowMs >= deadlineMs ? .lockWaitTimeout : .pause }
+        guard let killedMs else { return .attempt }
         // The last attempt ends at the deadline, so that a lock that is free by then is taken.
         if killedMs >= deadlineMs - shortestMs / 2 { return nowMs >= deadlineMs ? .lockWaitTimeout : .pause }
         return nowMs >= min(killedMs + Self.pauseMs, deadlineMs - shortestMs) ? .attempt : .pause

@@ -500,7 +500,7 @@ package final class ClientSession: IterationEndWork {
     /// - Parameter weightMs: the time that the sample stands for in the history.
     func sample(weightMs: Int) -> ActiveSession? {
         let cause: WaitCause? = isRunningStatement ? statementDriver.waitCause : nil
-        guard cause != nil || scope.mayHoldLocks else { return nil }
+        guard cause != nil || scope.mayHoldLocks && statementDriver.localExecutor.connection.currentConnection?.isOpen == true else { return nil }
         var row: SessionActivity = SessionActivity()
         let statement: MeasuredStatement? = cause == nil ? nil : scope.replies.currentStatement
         (row.session, row.connection) = ((scope.clientSessionID ?? scope.id).rawValue, statementDriver.databaseConnectionID)
@@ -516,7 +516,7 @@ package final class ClientSession: IterationEndWork {
         }
         return ActiveSession(
             activity: row, running: statement, held: scope.mayHoldLocks ? scope.replies.heldStatements.all : [],
-            database: String(decoding: database ?? [], as: UTF8.self))
+            database: String(decoding: database ?? [], as: UTF8.self), mayHaveTemporaryTables: scope.localPins.mayHaveTemporaryTables)
     }
 
     /// The session's row in the output of `.sessions`.

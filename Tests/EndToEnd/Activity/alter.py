@@ -18,7 +18,7 @@ BLOCKED_SECONDS = 6
 
 def is_waiting(bed: Testbed) -> bool:
     with Client(database_socket(bed.master())) as client:
-        return bool(client.rows("SELECT 1 FROM information_schema.processlist WHERE state LIKE '%metadata lock' AND info LIKE 'ALTER%'"))
+        return bool(client.rows("SELECT 1 FROM information_schema.processlist WHERE state LIKE '%metadata lock'"))
 
 
 def longest_pause(client: Connect, sql: str, is_over: threading.Event) -> float:
@@ -59,6 +59,22 @@ def check_overlapping_transactions(client: Connect) -> None:
         migration.rows("ALTER TABLE t ADD late INT")
 
 
+def check_order(bed: Testbed, client: Connect) -> None:
+    """If the RENAME overtook the TRUNCATE, that would empty the other table."""
+    with client() as holder, client() as first, client() as second, ThreadPoolExecutor() as pool:
+        for sql in ("CREATE TABLE p (i INT)", "CREATE TABLE q (i INT)", "INSERT INTO q VALUES (9)", "BEGIN", "SELECT * FROM p"):
+            holder.rows(sql)
+        results = [pool.submit(first.rows, "TRUNCATE p")]
+        wait("an attempt waits", lambda: is_waiting(bed), interval=0.01)
+        wait("it steps aside", lambda: not is_waiting(bed), interval=0.01)
+        results.append(pool.submit(second.rows, "RENAME TABLE p TO old, q TO p"))
+        wait("the RENAME has arrived", lambda: "RENAME" in str(holder.rows("SHOW PROCESSLIST")), interval=0.01)
+        holder.rows("COMMIT")
+        for result in results:
+            result.result(60)
+        require(holder.value("SELECT i FROM p") == "9", "the statements have changed their order")
+
+
 def check_queue_at_end(bed: Testbed, client: Connect) -> None:
     master = bed.master()
 
@@ -66,10 +82,11 @@ def check_queue_at_end(bed: Testbed, client: Connect) -> None:
         rows: list[dict[str, object]] = json.loads(output(bed.binary, "top", master.data, "--json"))["sessions"]
         return rows
 
-    with client() as holder, client() as migration, ThreadPoolExecutor() as pool:
+    with client() as holder, client() as bystander, client() as migration, ThreadPoolExecutor() as pool:
         migration.rows("CREATE TABLE big (id INT PRIMARY KEY, v CHAR(200))")
         migration.rows("INSERT INTO big SELECT seq, MD5(seq) FROM seq_1_to_400000")
-        holder.rows("BEGIN")
+        for session, sql in ((bystander, "BEGIN"), (bystander, "SELECT n AS big FROM t"), (holder, "BEGIN")):
+            session.rows(sql)
         holder.rows("SELECT v FROM big WHERE id = 1")
         # A copy needs the readers gone only at its end.
         alter: Future[Reply] = pool.submit(migration.run, "ALTER TABLE big ADD KEY (v), ALGORITHM=COPY")
@@ -78,8 +95,10 @@ def check_queue_at_end(bed: Testbed, client: Connect) -> None:
         require(is_waiting(bed) and not alter.done(), "the ALTER has given up its work, or the transaction was ended")
         output(bed.binary, "config", "set", master.data, "session.ddlGraceMs", "1000")
         require(not alter.result(60).error, f"the ALTER has failed: {alter.result()}")
-        wait("top shows the change on a slave", lambda: any(row["user"] == "replication" and row["node"] != master.number for row in sessions()), interval=0.01)
-        require("blocked a schema change" in output(bed.binary, "history", master.data), "the history lacks the ended transaction")
+        wait("top shows the change on a slave",
+             lambda: any(row["user"] == "replication" and row["node"] != master.number for row in sessions()), interval=0.01)
+        require(output(bed.binary, "history", master.data).count("blocked a schema change") == 1, "not exactly one transaction was ended")
+        bystander.rows("COMMIT")
     output(bed.binary, "config", "unset", master.data, "session.ddlGraceMs")
 
 
@@ -99,6 +118,7 @@ def run(binary: str) -> str:
                 break
         require(pause <= PAUSE_SECONDS_MAX and took <= COMPLETION_SECONDS_MAX, f"others paused for {pause:.2f} s, and the ALTER took {took:.2f} s")
         check_overlapping_transactions(client)
+        check_order(bed, client)
         check_queue_at_end(bed, client)
         output(binary, "config", "set", bed.master().data, "session.ddlAttemptMs", "0")
         require(measure(bed, client, "plain")[0] > BLOCKED_SECONDS / 2, "the key does not turn the attempts off")

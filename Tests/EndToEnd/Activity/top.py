@@ -18,7 +18,8 @@ from .incidents import SECRET, Connect
 
 Row = dict[str, Any]
 POOL_SIZE = 8
-CAUSES = {"UPDATE stock SET n = n + ? WHERE id = ?": "row_lock", "ALTER TABLE users ADD nickname TEXT": "metadata_lock", "INSERT INTO orders VALUES ()": "quorum"}
+CAUSES = {"UPDATE stock SET n = n + ? WHERE id = ?": "row_lock", "ALTER TABLE users ADD nickname TEXT": "metadata_lock",
+          "INSERT INTO orders VALUES ()": "quorum"}
 
 
 def statement(report: Row, beginning: str) -> Row:
@@ -32,7 +33,8 @@ def check_history(report: Row) -> None:
         require(times and max(times, key=times.get) == cause, f"{text} has not mainly waited for {cause}: {times}")
     scan = statement(report, "SELECT id FROM visits")
     require(scan["without_index"] == scan["count"] > 0 and scan["plan"][0]["type"] == "ALL", f"the scan is reported as {scan}")
-    require("idle transaction" in (found := statement(report, "UPDATE stock SET n = n + ? WHERE")["blockers"][0]["blocker"]) and "SET note = ?" in found, found)
+    found = statement(report, "UPDATE stock SET n = n + ? WHERE")["blockers"][0]["blocker"]
+    require("idle transaction" in found and "SET note = ?" in found, found)
     require(report["ms_by_cause"].get("pool", 0) >= 2000, f"no statement has waited for the pool: {report['ms_by_cause']}")
     require({mark["kind"] for mark in report["marks"]} == {"master", "configuration", "schema"}, f"the marks are {report['marks']}")
     require(SECRET not in str(report), "the report has a value")
@@ -57,7 +59,8 @@ class Operator:
         """Waits until a statement waits for that cause, and returns its blocker."""
         def find() -> list[Row]:
             rows = json.loads(self.top("--json"))["sessions"]
-            return [blocker for row in rows for blocker in rows if row["state"] == cause and row["blocked_by"] == blocker["name"] and not row["blocker_is_guessed"]]
+            return [blocker for row in rows for blocker in rows
+                    if row["state"] == cause and row["blocked_by"] == blocker["name"] and not row["blocker_is_guessed"]]
 
         return wait(f"top shows the blocker of a {cause}", find)[0]
 

@@ -33,8 +33,8 @@ import cutover --reverse --yes >/dev/null
 # The node is no administrator of a role that a client has created.
 new -e "CREATE ROLE own; GRANT own TO \`o ne\`@localhost"
 allow "o ne@localhost"
-for account in "\`o ne\`@localhost" 'two@`127.0.0.1`'; do
-    shown() { stored 1 -e "SHOW CREATE USER $1; SHOW GRANTS FOR $1" | sed -E 's/@`[^`]*`//' | sort; }
+for account in "'o ne'@localhost" "two@'127.0.0.1'"; do
+    shown() { stored 1 -e "SHOW CREATE USER $1; SHOW GRANTS FOR $1" | sed -E 's/@.(localhost|[0-9.]+).//' | sort; }
     diff <(shown "$account") <(shown "${account%@*}@'192.0.2.7'") || fail "the copy of $account differs"
 done
 import revert --yes >/dev/null

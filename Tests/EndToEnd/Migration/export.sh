@@ -18,7 +18,7 @@ dump() { mariadb-dump --no-defaults --socket "$1" -uroot --routines --events --c
 refuse 'the node is running' ddbnode export --data node1 --yes
 stop TERM 3
 new -e 'CREATE TABLE shop.last (i INT PRIMARY KEY)'
-stored 1 -e "$variables" >variables
+stored 1 -e "$variables" >expected.variables
 dump node1/mariadb.sock >expected.sql
 stop TERM 2
 eventually 60 grep -q 'no longer master' node1.log
@@ -36,7 +36,7 @@ mariadbd --defaults-file=my.cnf --user="$(id -un)" --socket="$work/old.sock" --s
 pids[old]=$!
 eventually 90 old -e 'DO 1'
 diff expected.sql <(dump old.sock) || fail "the stock server has other data"
-diff variables <(old -e "$variables") || fail "the stock server has other variables"
+diff expected.variables <(old -e "$variables") || fail "the stock server has other variables"
 expect last old -uleaver -p'leaver secret' shop -e 'SHOW TABLES'
 old -e 'GRANT reader TO leaver@localhost; GRANT operated TO leaver@localhost'
 # The definer of the views stays, and is locked.

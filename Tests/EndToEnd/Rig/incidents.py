@@ -29,7 +29,8 @@ def slow_disks(rig: Rig) -> Iterator[None]:
         group = next(service.machine.cgroup.glob("**/ddbnode.service/cgroup.procs"))
         targets = [f"--attach={pid}" for pid in group.read_text().split()]
         calls = "fsync,fdatasync,pwritev2"
-        tracers.append(spawn(rig.home / "strace.log", ["strace", "-f", "-o/dev/null", f"--trace={calls}", f"--inject={calls}:delay_enter=200ms", *targets]))
+        command = ["strace", "-f", "-o/dev/null", f"--trace={calls}", f"--inject={calls}:delay_enter=200ms", *targets]
+        tracers.append(spawn(rig.home / "strace.log", command))
     try:
         with incidents.commits(client):
             yield

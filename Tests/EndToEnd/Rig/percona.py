@@ -14,7 +14,8 @@ from .operations import writing
 
 def alter_through_failover(rig: Rig, line: str, manual: str) -> None:
     """A power failure stops the first run. The second goes through a switchover, and its triggers must carry the changes on both sides of it."""
-    command = shlex.split(line.replace("--ask-pass", f"--no-version-check --password {ADMIN_PASSWORD} --chunk-size 500 --sleep 0.3").replace("shop", "writer"))
+    options = f"--no-version-check --password {ADMIN_PASSWORD} --chunk-size 500 --sleep 0.3"
+    command = shlex.split(line.replace("--ask-pass", options).replace("shop", "writer"))
 
     def await_copy() -> None:
         wait("the copy has begun", lambda: int(rig.sql("SELECT COUNT(*) FROM writer._books_new")) >= 2000)

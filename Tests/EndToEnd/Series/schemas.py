@@ -16,7 +16,8 @@ from .support import expect_refusal, install_newer, upgrade
 
 ROUNDS, BLOCKS = 4, 100
 # The series print these tables or their rows differently.
-SPELLED = r"""CREATE DATABASE spelled; USE spelled; CREATE TABLE b (i INT PRIMARY KEY, a BINARY(6) DEFAULT 'a''\\\n', b VARBINARY(3) DEFAULT 0xC0FF41);
+SPELLED = r"""CREATE DATABASE spelled; USE spelled;
+    CREATE TABLE b (i INT PRIMARY KEY, a BINARY(6) DEFAULT 'a''\\\n', b VARBINARY(3) DEFAULT 0xC0FF41);
     CREATE TABLE p (i INT, n INT, s TIMESTAMP(6) AS ROW START, e TIMESTAMP(6) AS ROW END, PERIOD FOR SYSTEM_TIME (s, e), PRIMARY KEY (i))
     WITH SYSTEM VERSIONING; INSERT INTO p (i, n) SELECT seq, 0 FROM seq_1_to_30000; UPDATE p SET n = 1 WHERE i % 7 = 0"""
 

@@ -37,9 +37,23 @@ final class DDLAttempts: ResultSink {
         else { return nil }
         (statement, self.lease, self.stream, environment) = (local.statement, lease, stream, scope.environment)
         schedule = AttemptSchedule(attemptMs: attemptMs, nowMs: EventLoop.nowMs())
+        let digest: String = DigestText.of(statement.sql, mode: mode, classes: [])
+        let tables: Set<String> = TableNames(digests: [digest], database: String(decoding: lease.connection.session.database ?? [], as: UTF8.self))
+            .claimed
+        order.add(ObjectIdentifier(self), tables: Set(tables.map { $0.lowercased() }))
     }
 
+    deinit { order.remove(ObjectIdentifier(self)) }
+
+    private var order: DDLOrder { environment.sharedState.ddlOrder }
+
     func begin() {
+        guard order.hasEarlier(than: ObjectIdentifier(self)) else { return attempt() }
+        lease.attemptState = .waiting
+        readSession(after: DatabaseError(number: Self.interruptedNumber, state: "70100", message: []), killedAt: nil)
+    }
+
+    private func attempt() {
         schedule.attemptBegan(nowMs: EventLoop.nowMs())
         lease.connection.execute(statement.sql, as: statement.form, self)
         watchLater()
@@ -59,8 +73,8 @@ final class DDLAttempts: ResultSink {
             guard attemptNumber == self.attemptNumber else { return }
             let row: [String?] = (try? result.get())?.rows.first ?? [nil, nil, nil, nil]
             let verdict: AttemptSchedule.Verdict = schedule.observed(isWaiting: row[1] == "1", hasOldBlocker: row[3] == "1", nowMs: EventLoop.nowMs())
-            lease.attemptState = verdict == .letRun ? nil : row[1] == "1" ? .waiting : .running
-            guard verdict != .letRun, lease.isActive else { return }
+            guard verdict != .letRun, lease.isActive else { return leave() }
+            lease.attemptState = row[1] == "1" ? .waiting : .running
             guard verdict == .kill, let queryID = row[0].flatMap({ UInt64($0) }), let position = Position(list: row[2] ?? "") else {
                 return watchLater()
             }
@@ -88,27 +102,38 @@ final class DDLAttempts: ResultSink {
 
     func ended(_ end: ResultEnd) {
         stopWatching()
-        lease.attemptState = nil
+        leave()
         stream.ended(end)
     }
 
     func failed(_ error: DatabaseError) {
         stopWatching()
         guard let position = positionAtKill.take(), error.number == Self.interruptedNumber, lease.isActive else { return giveUp(error) }
+        readSession(after: error, killedAt: position)
+    }
+
+    /// - Parameter position: nil if the statement has not been sent yet.
+    private func readSession(after error: DatabaseError, killedAt position: Position?) {
         lease.connection.query(Self.sessionSQL) { [self] result in
             let row: [String?]
             do throws(DatabaseError) { row = try result.get().rows.first ?? [] } catch { return giveUp(error) }
             // A statement that has changed anything is in the binlog.
-            guard row.count == 3, let last = Position(list: row[0] ?? ""), last.sequence <= position.sequence, let lockSeconds = Double(row[1] ?? ""),
+            guard row.count == 3, let last = Position(list: row[0] ?? ""), last.sequence <= position?.sequence ?? .max,
+                let lockSeconds = Double(row[1] ?? ""),
                 let statementSeconds = Double(row[2] ?? "")
             else { return giveUp(error) }
-            schedule.attemptWasKilled(lockWaitMs: Int(lockSeconds * 1000), statementMs: Int(statementSeconds * 1000), nowMs: EventLoop.nowMs())
+            schedule.setTimeouts(lockWaitMs: Int(lockSeconds * 1000), statementMs: Int(statementSeconds * 1000))
             pause(after: error)
         }
     }
 
-    private func giveUp(_ error: DatabaseError) {
+    private func leave() {
         lease.attemptState = nil
+        order.remove(ObjectIdentifier(self))
+    }
+
+    private func giveUp(_ error: DatabaseError) {
+        leave()
         stream.failed(error)
     }
 
@@ -116,9 +141,9 @@ final class DDLAttempts: ResultSink {
         guard lease.isActive else { return giveUp(error) }
         guard lease.connection.isOpen else { return giveUp(.closed) }
         guard !lease.wasInterrupted else { return signal(Self.interruptedNumber, "70100", "Query execution was interrupted") }
-        switch schedule.next(nowMs: EventLoop.nowMs()) {
+        switch schedule.next(isBehindAnother: order.hasEarlier(than: ObjectIdentifier(self)), nowMs: EventLoop.nowMs()) {
         case .pause: timer = environment.loop.after(milliseconds: Self.pollMs) { [self] in pause(after: error) }
-        case .attempt: begin()
+        case .attempt: attempt()
         case .lockWaitTimeout: signal(1205, "HY000", "Lock wait timeout exceeded; try restarting transaction")
         case .statementTimeout: signal(1969, "70100", "Query execution was interrupted (max_statement_time exceeded)")
         }

@@ -8,6 +8,7 @@ package import TLS
 
 /// The state that all client loops share. It is small and thread-safe.
 package final class SharedClientState: Sendable {
+    let ddlOrder: DDLOrder = DDLOrder()
     package let appliedPosition: AppliedPosition
     package let outcomes: OutcomeRegistry
     package let poolBudget: PoolBudget

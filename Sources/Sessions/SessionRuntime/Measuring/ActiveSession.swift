@@ -8,28 +8,7 @@ struct ActiveSession: Sendable {
     /// The statements whose locks the session may hold, the latest last.
     var held: [MeasuredStatement] = []
     var database: String = ""
-
-    /// A digest has neither values nor comments, so each of its words is a keyword or a name.
-    private static func words(of statement: MeasuredStatement) -> [Substring] {
-        statement.digestText().lowercased().filter { $0 != "`" }.split { !$0.isLetter && !$0.isNumber && !"_$.".contains($0) }
-    }
-
-    private func qualified(_ word: Substring) -> String { word.contains(".") ? String(word) : "\(database.lowercased()).\(word)" }
-
-    private var statements: [MeasuredStatement] { held + (running.map { [$0] } ?? []) }
-
-    /// Every name that may be a table of the session's statements.
-    var mentionedTables: Set<String> { Set(statements.flatMap(Self.words).map(qualified)) }
-
-    /// The tables that its statements want for themselves, as in `ALTER TABLE` and `LOCK TABLES`.
-    var claimedTables: Set<String> {
-        Set(
-            statements.flatMap { statement -> [String] in
-                let words: [Substring] = Self.words(of: statement).filter { !["if", "exists"].contains($0) }
-                let before: [Substring] = ["table", "tables"] + (statement.group == .definition ? ["on", "truncate", "references", "view"] : [])
-                return zip(words, words.dropFirst()).filter { before.contains($0.0) && $0.1 != "table" }.map { qualified($0.1) }
-            })
-    }
+    var mayHaveTemporaryTables: Bool = false
 }
 
 /// The statements of a session's open transaction, one for each digest.

@@ -1,3 +1,4 @@
+import SessionMachine
 import StatementGate
 package import Telemetry
 
@@ -5,7 +6,7 @@ package import Telemetry
 package struct ActivitySample: Sendable {
     /// A connection of the database that runs a statement, or has a transaction.
     private struct Thread {
-        let id: UInt, queryID: String, user: String, state: String
+        let id: UInt, queryID: String, user: String, state: String, database: String
         let elapsedMs: Int
         let isRunning: Bool, waitsForRow: Bool
         let blocker: UInt?, isBlockerGuessed: Bool
@@ -14,10 +15,10 @@ package struct ActivitySample: Sendable {
         let replicatedSQL: String?
 
         init?(_ row: [String?]) {
-            guard row.count == 11, let id = row[0].flatMap({ UInt($0) }) else { return nil }
+            guard row.count == 12, let id = row[0].flatMap({ UInt($0) }) else { return nil }
             (self.id, queryID, user, state, elapsedMs) = (id, row[1] ?? "", row[2] ?? "", row[3] ?? "", Int(row[4] ?? "") ?? 0)
             (isRunning, waitsForRow, blocker, isBlockerGuessed) = (row[5] == "1", row[6] == "1", row[7].flatMap { UInt($0) }, row[8] == "1")
-            (progressPercent, replicatedSQL) = (Int(row[9] ?? "").flatMap { $0 > 0 ? $0 : nil }, row[10])
+            (database, progressPercent, replicatedSQL) = (row[11] ?? "", Int(row[9] ?? "").flatMap { $0 > 0 ? $0 : nil }, row[10])
         }
     }
 
@@ -32,7 +33,7 @@ package struct ActivitySample: Sendable {
         MIN(t.trx_id * SIGN(b.trx_id) = 0) AND COUNT(DISTINCT b.trx_mysql_thread_id) > 1, \
         FLOOR(IF(p.PROGRESS > 0, p.PROGRESS, IF(p.STATE = 'altering table', (SELECT VARIABLE_VALUE / 100 FROM information_schema.GLOBAL_STATUS \
         WHERE VARIABLE_NAME = 'INNODB_ONLINEDDL_PCT_PROGRESS'), 0))), \
-        IF(p.USER = 'system user' AND p.TIME_MS > 0 AND p.INFO RLIKE '^(?s)(\\\\s|/\\\\*.*?\\\\*/)*(ALTER|CREATE|OPTIMIZE)\\\\s', LEFT(p.INFO, 4000), NULL) \
+        IF(p.USER = 'system user' AND p.TIME_MS > 0 AND p.INFO RLIKE '^(?s)(\\\\s|/\\\\*.*?\\\\*/)*(ALTER|CREATE|OPTIMIZE)\\\\s', LEFT(p.INFO, 4000), NULL), p.DB \
         FROM information_schema.PROCESSLIST p LEFT JOIN information_schema.INNODB_TRX t ON t.trx_mysql_thread_id = p.ID \
         LEFT JOIN information_schema.INNODB_LOCK_WAITS w ON w.requesting_trx_id = t.trx_id AND t.trx_state = 'LOCK WAIT' \
         LEFT JOIN information_schema.INNODB_TRX b ON b.trx_id = w.blocking_trx_id AND b.trx_lock_structs > 0 AND b.trx_mysql_thread_id <> p.ID \
@@ -65,9 +66,10 @@ package struct ActivitySample: Sendable {
             }
             rows.append(row)
         }
-        findMetadataBlockers(sessions, threads)
-        let unlisted: Set<UInt> = Set(rows.compactMap(\.blocker) + threads.filter { $0.replicatedSQL != nil }.map(\.id)).subtracting(
-            rows.compactMap(\.connection))
+        let replicating: [Thread] = threads.filter { $0.replicatedSQL != nil }
+        rows += replicating.map { Self.row(ofConnection: $0.id, $0) }
+        findMetadataBlockers(sessions, replicating, threads)
+        let unlisted: Set<UInt> = Set(rows.compactMap(\.blocker)).subtracting(rows.compactMap(\.connection))
         rows += unlisted.sorted().map { Self.row(ofConnection: $0, threadsByID[$0]) }
     }
 
@@ -94,24 +96,32 @@ package struct ActivitySample: Sendable {
     }
 
     /// Without a plugin, the server does not say who holds a metadata lock, so the tables in the sessions' statements are compared.
-    private mutating func findMetadataBlockers(_ sessions: [ActiveSession], _ threads: [Thread]) {
+    private mutating func findMetadataBlockers(_ sessions: [ActiveSession], _ replicating: [Thread], _ threads: [Thread]) {
         let waiters: [Int] = rows.indices.filter { rows[$0].cause == .metadataLock }
         guard !waiters.isEmpty else { return }
         func age(_ index: Int) -> Int { rows[index].transactionMs ?? rows[index].elapsedMs }
         let oldestFirst: [Int] = rows.indices.filter { rows[$0].connection != nil }.sorted { age($0) > age($1) }
-        let (mentioned, claimed): ([Set<String>], [Set<String>]) = (sessions.map(\.mentionedTables), sessions.map(\.claimedTables))
+        let digests: [[String]] =
+            sessions.map { ($0.held + ($0.running.map { [$0] } ?? [])).map { $0.digestText() } }
+            + rows.dropFirst(sessions.count).map { [$0.statement ?? ""] }
+        let names: [TableNames] = zip(digests, sessions.map(\.database) + replicating.map(\.database)).map { TableNames(digests: $0, database: $1) }
+        // A temporary table hides another of its name, and a rollback to a savepoint may release a lock.
+        func isCertain(_ index: Int) -> Bool {
+            index >= sessions.count || !sessions[index].mayHaveTemporaryTables && !digests[index].contains { $0.lowercased().hasPrefix("rollback") }
+        }
         let holders: [Int] = oldestFirst.filter { rows[$0].cause != .metadataLock }
-        let claimants: [Int] = oldestFirst.filter { !claimed[$0].isEmpty }
+        let claimants: [Int] = oldestFirst.filter { !names[$0].claimed.isEmpty }
         let known: Set<UInt?> = Set(rows.map(\.connection))
         let outsider: UInt? = threads.first { !$0.isRunning && !known.contains($0.id) }?.id
         for waiter in waiters {
-            let isClaiming: Bool = !claimed[waiter].isEmpty
-            let named: Int? =
-                isClaiming
-                ? holders.first { !mentioned[$0].isDisjoint(with: claimed[waiter]) }
-                : claimants.first { !claimed[$0].isDisjoint(with: mentioned[waiter]) }
+            let isClaiming: Bool = !names[waiter].claimed.isEmpty
+            let pairs: [(index: Int, claimed: Set<String>, user: TableNames)] =
+                isClaiming ? holders.map { ($0, names[waiter].claimed, names[$0]) } : claimants.map { ($0, names[$0].claimed, names[waiter]) }
+            let named: Int? = pairs.first { isCertain($0.index) && !$0.claimed.isDisjoint(with: $0.user.used) }?.index
             // A view, a trigger or a foreign key leads to tables that a statement does not name.
-            let guess: Int? = (isClaiming ? holders : claimants).first { age($0) > rows[waiter].elapsedMs }
+            let guess: Int? =
+                (pairs.first { pair in pair.claimed.contains { pair.user.possible.contains($0.lowercased()) } }
+                ?? pairs.first { age($0.index) > rows[waiter].elapsedMs })?.index
             rows[waiter].blocker = (named ?? guess).flatMap { rows[$0].connection } ?? outsider
             rows[waiter].isBlockerGuessed = named == nil && rows[waiter].blocker != nil
         }

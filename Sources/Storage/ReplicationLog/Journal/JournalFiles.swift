@@ -54,7 +54,7 @@ package final class JournalFiles: @unchecked Sendable {
     /// The index of the durable data.
     package private(set) var index: JournalIndex
     private var descriptor: Int32 = -1
-    private var format: FormatDescription? { didSet { writerSeries = format.flatMap { ServerSeries(version: $0.serverVersion) } } }
+    private var format: FormatDescription? { didSet { if let format { writerSeries = ServerSeries(version: format.serverVersion) } } }
     private var writerSeries: ServerSeries?
     /// The size of the data in the newest file, and the offset at which its last complete transaction ends.
     private var writeOffset = 0
@@ -122,7 +122,7 @@ package final class JournalFiles: @unchecked Sendable {
             try syncNewest()
         } else {
             // The database's position determines where the journal restarts.
-            format = nil
+            (format, writerSeries) = (nil, nil)
             isNew = true
             writeOffset = 0
             lastTransactionEnd = 0
@@ -334,7 +334,7 @@ package final class JournalFiles: @unchecked Sendable {
         try JournalStart.write(directory, Array(known.gtidState.suffix(Self.headerWritersMax)))
         try withEndResetOnError { () throws(JournalProblem) in try removeFiles(keeping: 0) }
         index = .empty
-        format = nil
+        (format, writerSeries) = (nil, nil)
         writeOffset = 0
         lastTransactionEnd = 0
         durableSize = 0

@@ -22,11 +22,24 @@ struct AttemptScheduleTests {
 
     @Test func `the last attempt ends at the session's timeout`() {
         var schedule = AttemptSchedule(attemptMs: 150, nowMs: 0)
-        schedule.attemptWasKilled(lockWaitMs: 1000, statementMs: 0, nowMs: 150)
-        #expect([800, 850].map(schedule.next) == [.pause, .attempt])
-        schedule.attemptWasKilled(lockWaitMs: 1000, statementMs: 0, nowMs: 990)
-        #expect([995, 1000].map(schedule.next) == [.pause, .lockWaitTimeout])
-        schedule.attemptWasKilled(lockWaitMs: 9000, statementMs: 500, nowMs: 150)
-        #expect([400, 500].map(schedule.next) == [.pause, .statementTimeout])
+        func steps(_ times: Int..., isBehind: Bool = false) -> [AttemptSchedule.Step] {
+            times.map { schedule.next(isBehindAnother: isBehind, nowMs: $0) }
+        }
+        schedule.setTimeouts(lockWaitMs: 1000, statementMs: 0)
+        #expect(steps(10) + steps(900, 1000, isBehind: true) == [.attempt, .pause, .lockWaitTimeout])
+        _ = schedule.observed(isWaiting: true, hasOldBlocker: true, nowMs: 150)
+        #expect(steps(800, 850) == [.pause, .attempt])
+        _ = schedule.observed(isWaiting: true, hasOldBlocker: true, nowMs: 990)
+        #expect(steps(995, 1000) == [.pause, .lockWaitTimeout])
+        schedule.setTimeouts(lockWaitMs: 9000, statementMs: 1100)
+        #expect(steps(1000, 1100) == [.pause, .statementTimeout])
+    }
+
+    @Test func `a column or an alias is not taken for a table`() {
+        let names = TableNames(
+            digests: ["UPDATE orders SET status = ?", "SELECT n AS t FROM e.u JOIN `V` ON a = b", "RENAME TABLE p TO q, r TO p"], database: "d")
+        #expect(
+            names.claimed == ["d.p", "d.q", "d.r"] && names.used == names.claimed.union(["d.orders", "e.u", "d.V"])
+                && names.possible.contains("d.status"))
     }
 }
