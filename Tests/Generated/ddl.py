@@ -5,6 +5,7 @@ import time
 from collections import Counter
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 from random import Random
 
 from ScriptHarness.checks import require, wait
@@ -85,7 +86,7 @@ def run(binary: str, seed: int) -> str:
             step, node = Step(dice), dice.choice([master, gateway])
             with ThreadPoolExecutor() as pool:
                 stock = pool.submit(step.run, lambda: Client(plain, "d"), stock_watcher)
-                found, _ = step.run(lambda node=node: connect(node, "d"), watcher)
+                found, _ = step.run(partial(connect, node, "d"), watcher)
             expected, has_waited = stock.result()
             require(found == expected, f"node {node.number}, {vars(step)}: {found} instead of {expected}")
             counts[step.ending if has_waited else "free"] += 1

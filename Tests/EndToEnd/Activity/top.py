@@ -23,7 +23,7 @@ CAUSES = {"UPDATE stock SET n = n + ? WHERE id = ?": "row_lock", "ALTER TABLE us
 
 
 def statement(report: Row, beginning: str) -> Row:
-    empty = {"ms_by_cause": {}, "plan": [], "blockers": []}
+    empty: Row = {"ms_by_cause": {}, "plan": [], "blockers": []}
     return next((row for row in report["statements"] if row["statement"].startswith(beginning)), empty)
 
 

@@ -17,6 +17,10 @@ SECONDS = 20
 POOL_SIZE = 8
 
 
+def wait_until(moment: int) -> None:
+    wait("the clock reaches the step", lambda: time.time() >= moment)
+
+
 def client() -> Client:
     return Client(GATEWAY, "slow", user="app", password=APP_PASSWORD)
 
@@ -54,11 +58,12 @@ def run(rig: Rig, _: bool) -> str:
     periods = {}
     for cause, incident in staged.items():
         start = (int(time.time()) // 10 + 1) * 10
-        wait("the next step begins", lambda start=start: time.time() >= start)
+        wait_until(start)
         with incident:
-            wait("the incident has lasted", lambda start=start: time.time() >= start + SECONDS - 2)
+            wait_until(start + SECONDS - 2)
         periods[cause] = [time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(at)) for at in (start, start + SECONDS)]
-    wait("the last step is sent", lambda: time.time() >= start + SECONDS + 1)
+    # The master sends a step when it has ended.
+    wait_until(start + SECONDS + 1)
     master = rig.master_service()
     master.power_off()
     wait("the failover is marked", lambda: "failover" in rig.command("top", "--since", "1m"))

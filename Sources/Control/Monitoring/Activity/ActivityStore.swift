@@ -39,6 +39,7 @@ import Telemetry
         if isExpiryDue { expiredAt = now }
         run { [directory] () -> String in
             do throws(SystemError) {
+                try FileIO.createDirectories(directory, mode: 0o700)
                 for level in ActivityLevel.all {
                     let folder: String = "\(directory)/\(level.seconds)"
                     try FileIO.createDirectories(folder, mode: 0o700)
