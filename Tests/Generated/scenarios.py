@@ -16,7 +16,8 @@ from ScriptHarness.cluster import Node
 from .testbed import PATIENCE_SECONDS, Testbed, connect, write_mark
 
 # These subcommands do not act on a running cluster. Each has the tier that tests it.
-OFFLINE = {"ddbnode demo": "long", "ddbnode init": "long", "ddbnode join": "long", "ddbnode adopt": "migration", "ddbnode restore": "backup"}
+OFFLINE = {"ddbnode demo": "long", "ddbnode init": "long", "ddbnode join": "long", "ddbnode adopt": "migration", "ddbnode export": "migration",
+           "ddbnode restore": "backup"}
 
 
 class Operator:
@@ -192,6 +193,8 @@ SCENARIOS: dict[str, Callable[[Operator], str]] = {
     "ddbnode doctor": subcommand("doctor", codes=(0, 1)),
     "ddbnode acknowledge": subcommand("acknowledge", "--yes"),
     "ddbnode history": subcommand("history"),
+    "ddbnode top": lambda o: f"{o.command('top')}, {o.command('top', '--since', '1h')}",
+    "ddbnode upgrade": subcommand("upgrade", "--no-backup", codes=(0, 1)),
     "ddbnode settings": subcommand("settings"),
     "ddbnode config": Operator.configure,
     "ddbnode rotate": subcommand("rotate certificates", "--yes"),
