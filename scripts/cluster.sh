@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# A cluster of three nodes on this machine. Which one is master changes; the names master, slave1 and slave2 go by what they are now.
+# A cluster of three nodes and a gateway on this machine. Which one is master changes; the names master, slave1 and slave2 go by what they are now.
 set -euo pipefail
 source "$(dirname "$0")/lib/common.sh"
 
@@ -7,17 +7,18 @@ usage() {
     cat <<TEXT
 usage: scripts/cluster.sh <command>
 
-  up                start the nodes that do not run, and wait until they are ready
+  up                start the nodes and the gateway, unless they run, and wait until they are ready
   down              stop them; their data stays
   status            what each node says of itself
   address <node>    where it listens, as host:port; for drivers and the mariadb client that is 100 ports above, for browsers 200
-  logs [node]       the nodes' logs, or one node's; -f after it follows
+  logs [node]       all logs, or that of one node or the gateway; -f after it follows
   console [node]    a console on the master, or on that node
   kill <node> [db]  kill -9 that node's ddbnode, or its mariadbd
   destroy           stop them and delete their data
 
 nodes: node1 (port \$DDB_PORT of the first start, default 7001), node2, node3 (the next two ports);
        or by what they are now: master, slave1, slave2
+gateway: serves drivers 99 ports above node1, by default on 7100, whichever node is master
 data:  \$DDB_CLUSTER, default ./ddbnode-data/cluster
 binary: \$DDBNODE, default the newer of the quick start's build and the optimized one
 TEXT
@@ -34,6 +35,7 @@ alone() { [ $# -eq 1 ] || misuse "$1 is for the whole cluster and takes no '$2'"
 
 address() { echo "127.0.0.1:$((port + ${1#node} - 1))"; }
 drivers() { echo "127.0.0.1:$((port + ${1#node} + 99))"; }
+gateway_address() { echo "127.0.0.1:$((port + 99))"; }
 pid_file() { echo "$home/$1.pid"; }
 
 find_binary() {
@@ -82,20 +84,29 @@ resolve() {
 
 start() {
     local name=$1 role=(--role master)
-    # What a node is at its first start, and its id; from then on both are the cluster's.
-    [ "$name" = node1 ] || role=(--role slave --master "$(address node1)")
-    [ -e "$home/$name" ] || role+=(--id "${name#node}")
+    if [ "$name" = gateway ]; then
+        role=(--role gateway --master "$(address node1)" --mysql-listen "$(gateway_address)")
+    else
+        # What a node is at its first start, and its id; from then on both are the cluster's.
+        [ "$name" = node1 ] || role=(--role slave --master "$(address node1)")
+        [ -e "$home/$name" ] || role+=(--id "${name#node}")
+        role+=(--listen "$(address "$name")")
+    fi
     mkdir -p "$home"
     echo "$port" >"$home/port"
     # The option that names the data comes last but one, so that running() finds it.
-    setsid nohup "$binary" "${role[@]}" --listen "$(address "$name")" --data "$home/$name" --no-console \
+    setsid nohup "$binary" "${role[@]}" --data "$home/$name" --no-console \
         >>"$home/$name.log" 2>&1 </dev/null &
     echo $! >"$(pid_file "$name")"
 }
 
+is_ready() {
+    if [ "$1" = gateway ]; then "$binary" status "$home/gateway" 2>&1; else ask "$1" 'SELECT 1'; fi >/dev/null
+}
+
 wait_ready() {
     local name=$1 until=$((SECONDS + 60))
-    while ! ask "$name" 'SELECT 1' >/dev/null; do
+    while ! is_ready "$name"; do
         if [ -z "$(running "$name")" ]; then
             tail -n 5 "$home/$name.log" >&2
             fail "$name did not start; its log is $home/$name.log"
@@ -124,16 +135,19 @@ up() {
         wait_ready "$name"
         printf '%-7s ready at %s, for drivers at %s (pid %s)\n' "$name" "$(address "$name")" "$(drivers "$name")" "$(running "$name")"
     done
+    [ -n "$(running gateway)" ] || start gateway
+    wait_ready gateway
+    printf 'gateway ready for drivers at %s (pid %s)\n' "$(gateway_address)" "$(running gateway)"
 }
 
 down() {
     local name pid until
-    for name in "${nodes[@]}"; do
+    for name in gateway "${nodes[@]}"; do
         pid=$(running "$name")
         [ -z "$pid" ] || kill -TERM "$pid" 2>/dev/null || true
     done
     until=$((SECONDS + 60))
-    for name in "${nodes[@]}"; do
+    for name in gateway "${nodes[@]}"; do
         while [ -n "$(running "$name")" ]; do
             [ $SECONDS -lt $until ] || fail "$name (pid $(running "$name")) does not stop; its log is $home/$name.log"
             sleep 0.1
@@ -154,6 +168,12 @@ status() {
             printf '%-7s %s  pid %s  %s\n' "$name" "$(address "$name")" "$pid" "$(ask "$name" .status | sed -n 's/^health\t//p')"
         fi
     done
+    pid=$(running gateway)
+    if [ -z "$pid" ]; then
+        printf 'gateway %s  not running\n' "$(gateway_address)"
+    else
+        printf 'gateway %s  pid %s  %s\n' "$(gateway_address)" "$pid" "$("$binary" status "$home/gateway" 2>&1 | head -n 1)"
+    fi
     for name in "${nodes[@]}"; do
         if [ -n "$(running "$name")" ] && "$binary" console "$home/$name" --format table -e .nodes 2>/dev/null; then return; fi
     done
@@ -162,9 +182,13 @@ status() {
 logs() {
     local files=() name follow=()
     for name in "$@"; do
-        if [ "$name" = -f ]; then follow=(-f); else name=$(resolve "$name"); files+=("$home/$name.log"); fi
+        case $name in
+            -f) follow=(-f) ;;
+            gateway) files+=("$home/gateway.log") ;;
+            *) name=$(resolve "$name"); files+=("$home/$name.log") ;;
+        esac
     done
-    [ ${#files[@]} -gt 0 ] || for name in "${nodes[@]}"; do files+=("$home/$name.log"); done
+    [ ${#files[@]} -gt 0 ] || for name in "${nodes[@]}" gateway; do files+=("$home/$name.log"); done
     tail -n 50 "${follow[@]}" "${files[@]}"
 }
 

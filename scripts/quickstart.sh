@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Installs what is missing, builds, starts a cluster of three nodes on this machine, and shows it at work.
+# Installs what is missing, builds, starts three nodes and a gateway on this machine, and shows it at work.
 set -euo pipefail
 source "$(dirname "$0")/lib/common.sh"
 
@@ -7,11 +7,11 @@ usage() {
     cat <<TEXT
 usage: scripts/quickstart.sh
 
-Installs what is missing, builds ddbnode, starts a cluster of three nodes on this machine, and shows it at work. It stays: scripts/cluster.sh looks after it.
+Installs what is missing, builds ddbnode, starts three nodes and a gateway on this machine, and shows it at work. It stays: scripts/cluster.sh looks after it.
 The build is not optimized, which halves its time. scripts/package.sh and scripts/install.sh make the optimized one.
 
   \$DDBNODE       a binary to use instead of building one
-  \$DDB_PORT      the master's port, 7001 otherwise; the slaves have the next two, and drivers those 100 higher
+  \$DDB_PORT      the master's port, 7001 otherwise; the slaves have the next two, drivers those 100 higher, and the gateway the one 99 higher
   \$DDB_CLUSTER   where its data is kept
 TEXT
 }
@@ -56,13 +56,13 @@ show slave1 "DROP DATABASE $demo"
 show master "DROP DATABASE $demo"
 
 master=$("$root/scripts/cluster.sh" address master)
+first=$("$root/scripts/cluster.sh" address node1 | cut -d : -f 2)
 cat <<TEXT
 
-The cluster runs; its master is $master now. Try next:
-  mariadb -h 127.0.0.1 -P $((${master#*:} + 100))             SQL with the client, and in the same way with any driver, on any node
-  http://127.0.0.1:$((${master#*:} + 200))/                      the dashboard, in a browser; every node has it, and /metrics
-  scripts/cluster.sh console                  SQL at a prompt of its own (or: nc ${master/:/ })
-  scripts/cluster.sh kill master; scripts/cluster.sh status; scripts/cluster.sh up
-  scripts/cluster.sh down                     stops it; scripts/cluster.sh destroy deletes its data, too
+The cluster runs, and its master is $master. Docs/Tutorial.md continues from here. Or try:
+  mariadb -h 127.0.0.1 -P $((first + 99))     SQL through the gateway, as with any driver
+  http://127.0.0.1:$((first + 200))/           the dashboard, which every node serves
+  scripts/cluster.sh kill master   a failover; scripts/cluster.sh up brings that node back
+  scripts/cluster.sh down          stops the cluster; scripts/cluster.sh destroy also deletes its data
 TEXT
 [ -z "${note:-}" ] || printf '\n%s\n' "$note"

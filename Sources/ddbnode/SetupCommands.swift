@@ -247,10 +247,11 @@ struct TokenCommand: ParsableCommand {
 
 struct DemoCommand: ParsableCommand {
     static let configuration: CommandConfiguration = CommandConfiguration(
-        commandName: "demo", abstract: "Run a three-node cluster on this machine until Ctrl-C.",
+        commandName: "demo", abstract: "Run three nodes and a gateway on this machine until Ctrl-C.",
         discussion: "The nodes listen on loopback and ask for no password. A node that you kill starts again after five seconds.")
 
-    @Option(help: "The first node's port. The others use the next two, SQL uses those + 100, and HTTP those + 200.") var port: UInt16 = 7001
+    @Option(help: "The first node's port. The others use the next two, SQL uses those + 100, HTTP those + 200, and the gateway this + 99.")
+    var port: UInt16 = 7001
     @Option(help: ArgumentHelp("Keep the data in this directory (default: a temporary one, which is deleted).", valueName: "dir")) var data: String?
 
     func validate() throws { if !(1...65_333).contains(port) { throw ValidationError("--port must be 1 to 65333.") } }

@@ -1,5 +1,4 @@
-# Scrapes the local cluster and a gateway: prometheus --config.file Docs/Examples/prometheus/prometheus.yml
-# This starts the gateway: ddbnode --role gateway --master 127.0.0.1:7001
+# Scrapes the local cluster and its gateway: prometheus --config.file Docs/Examples/prometheus/prometheus.yml
 global:
   scrape_interval: 5s
   evaluation_interval: 5s
@@ -11,4 +10,4 @@ scrape_configs:
   # A gateway's HTTP port is 200 above its MySQL port. For a Prometheus on another machine, set the gateway's http.listen.
   - job_name: ddbnode-gateway
     static_configs:
-      - targets: ["127.0.0.1:3506"]
+      - targets: ["127.0.0.1:7300"]

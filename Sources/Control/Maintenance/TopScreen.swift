@@ -49,7 +49,7 @@ package enum TopScreen {
         let shown: [(key: String, value: DigestActivity)] = Array(report.totals.sortedStatements.prefix(statementsMax))
         let table: [String] = StatusScreen.table(["TIME", "COUNT", "P50", "P99", "NO INDEX", "STATEMENT"], shown.map(cells))
         return [
-            span + "all statements together took \(duration(us: time.totalUs)):  \(time.text).",
+            span + "all statements together took \(duration(us: time.totalUs)): \(time.text).",
             "The busiest \(period.stepSeconds) s began at \(Moment(seconds: start).text), and took \(duration(us: busiest.totalUs)): \(busiest.text).",
         ] + time.parts.filter { $0.us * 5 >= time.totalUs }.compactMap { explanations[$0.cause] } + report.gaps + ["", table[0]]
             + zip(table.dropFirst(), shown).flatMap { [$0] + details($1.value).map { "    " + $0 } } + changes

@@ -26,7 +26,9 @@ protocol StatementPipeline: AnyObject {
     func close()
 }
 
-/// Performs the actions of a session's `SessionMachine`, and feeds their results back to it. It makes no decisions itself.
+/// Performs the actions of a session's `SessionMachine`, and feeds their results back to it.
+///
+/// It also chooses the direct path, the reads that join a lane, and where a lost commit is looked up.
 final class StatementDriver {
     let localExecutor: LocalExecutor
     /// Created when the session first forwards a request.
@@ -40,9 +42,9 @@ final class StatementDriver {
     private(set) var executionCount: UInt = 0
     private let scope: SessionScope
     private var directExecution: DirectExecution?
-    /// The gate's verdict on the current statement, if it was needed before the machine has asked for it.
     /// Whether the current statement waits for its admission by flow control.
     private var isThrottled: Bool = false
+    /// The gate's verdict on the current statement, if it was needed before the machine has asked for it.
     private var earlyVerdict: GateVerdict?
     private var positionWait: AppliedPosition.WaitHandle?
 

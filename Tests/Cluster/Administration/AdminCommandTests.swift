@@ -98,7 +98,10 @@ extension ClusterTier {
                     machines.log("demo").firstMatch(of: /node 1 is (\d+)/).flatMap { pid_t($0.1) }
                 }
                 machines.expect("ddbnode demo --port \(port)", exitsWith: 1, saying: "--port")
-                kill(master, SIGKILL)
+                let client = "mariadb --no-defaults -h 127.0.0.1 -P \(port + 99) -N -e"
+                try machines.succeed("\(client) 'CREATE DATABASE shop; CREATE TABLE shop.t (id INT PRIMARY KEY)'")
+                let transaction = "BEGIN; INSERT INTO shop.t VALUES (7);\nsystem kill -9 \(master)\nCOMMIT; SELECT id FROM shop.t"
+                #expect(try machines.succeed("\(client) '\(transaction)'") == "7\n")
                 try waitUntil("the node returns") { machines.log("demo").contains("Node 1 runs again") }
                 try machines.waitUntilHealthy("127.0.0.1:\(port)")
                 kill(try #require(machines.pids["demo"]), SIGINT)

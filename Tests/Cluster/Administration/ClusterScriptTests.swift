@@ -26,7 +26,7 @@ extension LongTier {
         @Test func `cluster.sh is silent about pid files of processes that are gone`() {
             let ended = run("status")
             #expect(ended.code == 0 && !ended.output.contains("No such file"), "\(ended.output)")
-            #expect(ended.output.split(separator: "\n").filter { $0.hasSuffix("not running") }.count == 3, "\(ended.output)")
+            #expect(ended.output.split(separator: "\n").filter { $0.hasSuffix("not running") }.count == 4, "\(ended.output)")
         }
 
         /// Three runs, with a change of master and a user's table in between.

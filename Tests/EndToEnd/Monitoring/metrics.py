@@ -18,7 +18,7 @@ class Prometheus:
         text = (EXAMPLES / "prometheus/prometheus.yml").read_text().replace(": 5s", ": 1s")
         for node in cluster.nodes:
             text = text.replace(f"127.0.0.1:720{node.number}", f"{node.host}:{node.http}")
-        text = text.replace('"127.0.0.1:3506"', f'"{gateway}"' if gateway else "")
+        text = text.replace('"127.0.0.1:7300"', f'"{gateway}"' if gateway else "")
         (cluster.home / "prometheus.yml").write_text(text)
         shutil.copy(EXAMPLES / "prometheus/alerts.yml", cluster.home)
         self.process = cluster.start("prometheus", [
