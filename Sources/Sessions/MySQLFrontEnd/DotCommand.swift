@@ -11,6 +11,7 @@ enum DotCommand {
         guard text.first == UInt8(ascii: "."), text.count < bytesMax else { return nil }
         var line = text
         while let last = line.last, last <= 0x20 || last == UInt8(ascii: ";") { line.removeLast() }
+        guard !line.contains(0x0a) else { return .malformed(ReplyError(.badRequest, "a dot command must be a request of its own; end it with ;")) }
         var reader = RequestReader(lineBytesMax: bytesMax)
         (line + [0x0a]).withUnsafeBytes { reader.append($0) }
         switch reader.next() {

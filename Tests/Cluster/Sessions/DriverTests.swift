@@ -31,6 +31,7 @@ extension ClusterTier {
                 }
                 #expect(try Driver(cluster.slave(1)).refused(1227, "DROP TABLE d.t").hasPrefix("DROP-REFUSED: "))
                 #expect(try Driver(cluster.slave(1)).run(".nodes").count == 2)
+                #expect(try Driver(cluster.slave(1)).refused(1064, ".id first\nBEGIN").contains("a request of its own"))
                 #expect(throws: DriverError(number: 1049, state: "42000", text: "Unknown database 'missing'")) {
                     try Driver(cluster.master, database: "missing")
                 }
