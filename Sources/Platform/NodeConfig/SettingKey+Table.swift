@@ -212,7 +212,7 @@ extension SettingKey {
             "How long a transaction may keep a DDL statement in the server's queue before it is ended. With 0, it is never ended."),
         SettingKey(
             "session.files", \.session.allowsFileAccess, .boolean, reloadable: true,
-            "Whether statements may read and write server files (`LOAD DATA INFILE`, `INTO OUTFILE`). It is allowed on a master only."),
+            "Whether statements may read and write server files (`LOAD_FILE()`, `INTO OUTFILE`). It is allowed on a master only."),
     ]
 
     private static let replicationKeys = [

@@ -7,6 +7,9 @@ extension ClusterTier {
         private static let pages =
             ["README.md"] + Files.names(in: repositoryRoot + "/Docs").filter { $0.hasSuffix(".md") }.sorted().map { "Docs/\($0)" }
 
+        /// These pages kill the master, so each has a cluster of its own.
+        private static let introductions = ["README.md", "Docs/Tutorial.md"]
+
         /// Returns the fenced blocks of that language, each with its page and its number there.
         private func blocks(_ language: String) -> [(page: String, number: Int, text: String)] {
             Self.pages.flatMap { page in
@@ -16,34 +19,65 @@ extension ClusterTier {
             }
         }
 
-        @Test func `every shell block runs against the quick start's cluster, and prints what its page shows`() throws {
+        @Test func `the tutorial runs as written, and prints what it shows`() throws {
+            let all = blocks("sh").filter { $0.page == "Docs/Tutorial.md" }
+            #expect(all.count > 10 && all.first?.text.hasPrefix("scripts/quickstart.sh") == true)
+            try runInOrder(all, after: "true")
+        }
+
+        @Test func `the transaction of the README survives its master`() throws {
+            let all = blocks("sh").filter { $0.page == "README.md" }
+            #expect(all.contains { $0.text.contains("kill master") })
+            try runInOrder(all, after: "scripts/quickstart.sh")
+        }
+
+        @Test func `every other shell block runs against the quick start's cluster, and prints what its page shows`() throws {
+            let all = blocks("sh").filter { !Self.introductions.contains($0.page) }
+            #expect(all.count > 25)
+            try runInOrder(all, after: "scripts/cluster.sh up")
+        }
+
+        private func runInOrder(_ blocks: [(page: String, number: Int, text: String)], after start: String) throws {
             let cluster = try Cluster()
             defer { cluster.remove() }
-            // The pages use ports 7001 to 7004, and the same 100 and 200 above.
+            // The pages use ports 7001 to 7004, the same 100 and 200 above, and the gateway's 7100.
             var first = Ports.firstOfThree()
-            while first % 1000 > 700 { first = Ports.firstOfThree() }
+            while first % 1000 > 690 { first = Ports.firstOfThree() }
             let setup = """
                 export HOME=\(cluster.root) TMPDIR=\(cluster.root) PATH=\(cluster.root)/bin:$PATH no_proxy=127.0.0.1
-                export DDB_CLUSTER=\(cluster.root)/cluster DDBNODE=\(Processes.quoted(NodeProcess.binary)) DDB_PORT=\(first)
+                export DDB_CLUSTER=\(cluster.root)/ddbnode-data/cluster DDBNODE=\(Processes.quoted(NodeProcess.binary)) DDB_PORT=\(first)
                 cd \(cluster.root)
                 """
-            func run(_ script: String) -> Processes.Ended { Processes.shell("\(setup)\ntimeout 180 bash -ec \(Processes.quoted(script))") }
+            func run(_ script: String) -> Processes.Ended {
+                // Exported variables last from one block to the next, as in one terminal.
+                let inTerminal = "[ ! -f ~/exported ] || source ~/exported; trap 'export -p >~/exported' EXIT\n" + script
+                return Processes.shell("\(setup)\ntimeout 180 bash -ec \(Processes.quoted(inTerminal))")
+            }
 
             let repository = Processes.quoted(repositoryRoot)
             let links = run("mkdir bin; ln -s \"$DDBNODE\" bin/ddbnode; ln -s \(repository)/scripts \(repository)/node.json.example .")
             try #require(links.code == 0, "\(links.output)")
             defer { _ = run("ddbnode console 127.0.0.1:\(first + 3) -e .shutdown || true; scripts/cluster.sh destroy") }
-            let started = run("scripts/cluster.sh up")
+            let started = run(start)
             try #require(started.code == 0, "\(started.output)")
-            let all = blocks("sh")
-            #expect(all.count > 25)
-            for (page, number, text) in all {
-                let ended = run(text.replacing(/\b7([012])0([1-4])\b/) { "\(first + (UInt16($0.1) ?? 0) * 100 + (UInt16($0.2) ?? 1) - 1)" })
+            for (page, number, text) in blocks {
+                let ended = run(text.replacing(/\b7([012])0([0-4])\b/) { "\(first + (UInt16($0.1) ?? 0) * 100 + (UInt16($0.2) ?? 1) - 1)" })
                 try #require(ended.code == 0, "\(page):\n\(text)\n\(ended.output)")
                 try Files.write(ended.output, to: cluster.root + "/printed")
                 let checked = run("\(checkShownOutput(of: page, "sh", number)) <printed")
                 #expect(checked.code == 0, "\(checked.output)")
             }
+        }
+
+        @Test func `the diagrams are those that their script draws`() throws {
+            let cluster = try Cluster()
+            defer { cluster.remove() }
+            let ended = Processes.shell(
+                """
+                set -e; cd \(Processes.quoted(repositoryRoot)); python3 -B scripts/lib/diagrams.py Docs/Performance.md \(cluster.root)
+                for file in Docs/Images/*.svg; do cmp "$file" "\(cluster.root)/${file##*/}"; done
+                """)
+            #expect(ended.code == 0, "run scripts/images.sh diagrams: \(ended.output)")
         }
 
         @Test func `every configuration is accepted`() throws {

@@ -2,7 +2,7 @@ import ClusterHarness
 import Foundation
 import Testing
 
-/// Plays a slave that forwards a driver's session. It builds its frames by hand, from Docs/Internals/Formats.md.
+/// Plays a slave that forwards a driver's session. It builds its frames by hand, without the product's encoders.
 private final class FrameClient {
     private let client: Client
     private var input: [UInt8] = []

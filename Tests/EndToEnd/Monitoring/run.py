@@ -4,6 +4,9 @@
   faults   faults under load: each is on every node's page within 2 s and fires its alert, and nothing fires without one
   haproxy  sysbench through Docs/Examples/haproxy while the master is killed
   cost     a loaded master's throughput with a scrape every second and ten dashboards, against the same without
+  slowness the dashboard names blockers, causes and plans
+  screenshot
+           the README's picture of the dashboard
 
 Without a part: all of them. Splits need root, for network namespaces. $DDBNODE names a binary to test instead of building one.
 exit codes: 0 all is as promised; 1 something is not; 2 wrong command line
@@ -17,11 +20,13 @@ import balancer
 import cost
 import faults
 import metrics
+import screenshot
 import slowness
 from cluster import ROOT, Cluster
 from ScriptHarness.checks import exit_on_failure
 
-PARTS = {"metrics": metrics.run, "faults": faults.run, "haproxy": balancer.run, "cost": cost.run, "slowness": slowness.run}
+PARTS = {"metrics": metrics.run, "faults": faults.run, "haproxy": balancer.run, "cost": cost.run, "slowness": slowness.run,
+         "screenshot": screenshot.run}
 
 parser = argparse.ArgumentParser("scripts/test/monitoring.sh", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
 parser.add_argument("parts", nargs="*", metavar="part")

@@ -74,7 +74,7 @@ package enum RuleTable {
             onMaster: .run, onSlave: .refuse(.administration)),
         Rule(
             statementClass: .serverFiles, title: "server file access",
-            examples: "`SELECT … INTO OUTFILE`, `… INTO DUMPFILE`, `LOAD DATA LOCAL`, `LOAD_FILE()`",
+            examples: "`SELECT … INTO OUTFILE`, `… INTO DUMPFILE`, `LOAD_FILE()`, a text client's `LOAD DATA LOCAL`",
             onMaster: .runIfFilesAllowed, onSlave: .refuse(.files)),
         Rule(
             statementClass: .opaque, title: "opaque dynamic SQL",

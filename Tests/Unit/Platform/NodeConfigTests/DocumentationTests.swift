@@ -15,7 +15,10 @@ import Testing
     private func row(_ key: SettingKey) -> String {
         let name = "`\(key.path)`" + (key.flag.map { ", `\($0.name)`" } ?? "")
         let fallback = key.defaultDescription.replacing("<", with: "\\<")
-        return "| \(name) | \(key.validValuesDescription) | \(fallback) | \(key.isReloadable ? "yes" : "no") | \(key.documentation) |"
+        // The page explains these two forms once, above the table.
+        let value = key.validValuesDescription.replacing("a path of 1 to 4095 bytes", with: "a path")
+            .replacing(#" such as "30m", "24h" or "7d""#, with: "")
+        return "| \(name) | \(value) | \(fallback) | \(key.isReloadable ? "yes" : "no") | \(key.documentation) |"
     }
 
     @Test func `the table of the documentation is the list of the keys`() throws {

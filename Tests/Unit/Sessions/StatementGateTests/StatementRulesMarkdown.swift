@@ -7,7 +7,8 @@ func statementRulesMarkdown() -> String {
         "",
         "A node tokenizes and classifies every statement before it runs. The table shows what each role does with each class. If a statement",
         "contains others (`EXPLAIN`, `SET STATEMENT … FOR`, compound statements, routine bodies, dynamic SQL), the strictest rule among them",
-        "applies. A statement that cannot be classified is refused with `UNKNOWN-STATEMENT`. This page is generated from the code.",
+        "applies. A statement that cannot be classified is refused with `UNKNOWN-STATEMENT`. [Error codes](TextProtocol.md#error-codes)",
+        "explains each refusal. This page is generated from the code.",
         "",
         "| class | examples | master | slave |",
         "| --- | --- | --- | --- |",
@@ -60,10 +61,11 @@ func statementRulesMarkdown() -> String {
         "unchanged. The binlog or the node replicates all other variables. `default_storage_engine` works if a `CREATE TABLE` is alone in its",
         "request, because the node then adds the engine to the statement.",
         "",
-        "| variable | affects |",
+        "| variables | affect |",
         "| --- | --- |",
     ]
-    lines += SessionVariables.documentationRows.map { "| `\($0.name)` | \($0.shapes) |" }
+    let variables = Dictionary(grouping: SessionVariables.documentationRows, by: \.shapes)
+    lines += variables.map { "| \($0.value.map { "`\($0.name)`" }.joined(separator: ", ")) | \($0.key) |" }.sorted()
     lines += [
         "",
         "- The node resets `unique_checks` to 1 after every statement that turns it off. With both it and `foreign_key_checks` off, InnoDB can",
@@ -75,13 +77,7 @@ func statementRulesMarkdown() -> String {
         "  node's configuration.",
         "- Global variables that affect DDL, such as `default_storage_engine` and `innodb_default_row_format`, must be equal in every node's",
         "  `database.options`.",
-        "",
-        "## Codes",
-        "",
-        "| code | meaning |",
-        "| --- | --- |",
     ]
-    lines += RefusalCode.allCases.map { "| `\($0.rawValue)` | \(meaning(of: $0)) |" }
     return lines.joined(separator: "\n") + "\n"
 }
 
@@ -92,19 +88,5 @@ private func explanation(for action: RuleTable.Action) -> String {
     case .inSession: "session"
     case .refuse(let code): "refuse `\(code.rawValue)`"
     case .runIfFilesAllowed: "refuse `\(RefusalCode.files.rawValue)` unless `session.files` is set"
-    }
-}
-
-private func meaning(of code: RefusalCode) -> String {
-    switch code {
-    case .drop: "Only the master drops objects."
-    case .database: "Only the master creates, alters and drops databases."
-    case .administration: "Only the master administers accounts and the server."
-    case .nodeOwned: "The node manages this setting or object, and a change would break replication."
-    case .files: "Statements may not access server files."
-    case .multipleStatements: "A request may contain only one statement."
-    case .unknown: "The node cannot classify the statement."
-    case .dynamic: "A slave does not run dynamic SQL whose text it cannot inspect."
-    case .notRepeatable: "The statement is nondeterministic across nodes. The message names an alternative."
     }
 }

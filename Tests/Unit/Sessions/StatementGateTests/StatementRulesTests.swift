@@ -15,9 +15,9 @@ struct StatementRulesTests {
         #expect(written == markdown, "run the tests once with DDBNODE_WRITE_DOCS=1 to write \(Self.file.path())")
     }
 
-    @Test func `the documentation has a row for every class and every code`() {
+    @Test func `the documentation has a row for every class, and names every code`() {
         let markdown = statementRulesMarkdown()
         for rule in RuleTable.rules { #expect(markdown.contains("| \(rule.title) |")) }
-        for code in RefusalCode.allCases { #expect(markdown.contains("| `\(code.rawValue)` |")) }
+        for code in RefusalCode.allCases { #expect(markdown.contains("`\(code.rawValue)`")) }
     }
 }
