@@ -53,6 +53,7 @@ comparisons=(
     gateway-point-select-16 compare_gateway_point_select_16 gateway-insert-1 compare_gateway_insert_1 gateway-insert-16 compare_gateway_insert_16
     gateway-read-write-16 compare_gateway_read_write_16 gateway-memory compare_gateway_memory
     requests-short compare_requests_short requests-persistent compare_requests_persistent
+    server-point-select-1 compare_server_point_select_1 server-insert-1 compare_server_insert_1 server-read-write-16 compare_server_read_write_16
     network-near compare_network_near network-far compare_network_far
     visible compare_visible
     catch-up compare_catch_up
@@ -142,7 +143,7 @@ read_arguments "$@"
 packages+=(sysbench python3)
 [ -z "$profile" ] || packages+=(linux-perf)
 for name in $(names); do
-    case $name in mysql-* | half-open | requests-*) ! chosen "$name" || { packages+=(haproxy); break; } ;; esac
+    case $name in mysql-* | half-open | requests-* | server-*) ! chosen "$name" || { packages+=(haproxy); break; } ;; esac
 done
 for name in $(names); do
     case $name in peers-* | network-*) ! chosen "$name" || { packages+=(galera-4 haproxy iproute2); break; } ;; esac

@@ -52,6 +52,8 @@ for slave in slave1 slave2; do
     show $slave ".wait $gtid 10000"
     show $slave "SELECT * FROM $demo.users"
 done
+say
+say "--- only the master may drop a database, so the next error is intended ---"
 show slave1 "DROP DATABASE $demo"
 show master "DROP DATABASE $demo"
 

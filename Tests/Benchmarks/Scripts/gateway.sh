@@ -78,6 +78,23 @@ compare_requests() {
 compare_requests_short() { compare_requests requests-short 'a connection for each' on; }
 compare_requests_persistent() { compare_requests requests-persistent 'persistent connections' off; }
 
+# compare_server <sysbench workload> <threads>: what an application gives up when it moves from one server to a gateway.
+compare_server() {
+    local name=server-${1/_/-}-$2 pair
+    need_requests
+    note row "$name" "oltp_$1, threads: $2, through a gateway" 'one stock server' 1/s higher -
+    for ((pair = 1; pair <= pairs; pair++)); do
+        progress "$name: pair $pair of $pairs"
+        note value "$name" ddbnode "$pair" "$(rate_at requests-gateway "oltp_$1" "$2")"
+        settle "$(node_socket requests)" "$(node_socket requests2)" "$(node_socket requests3)"
+        note value "$name" against "$pair" "$(rate_at requests-server "oltp_$1" "$2")"
+    done
+}
+
+compare_server_point_select_1() { compare_server point_select 1; }
+compare_server_insert_1() { compare_server insert 1; }
+compare_server_read_write_16() { compare_server read_write 16; }
+
 # compare_gateway <sysbench workload> <threads>
 compare_gateway() {
     local name=gateway-${1/_/-}-$2 pair port order
