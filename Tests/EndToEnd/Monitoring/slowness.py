@@ -21,7 +21,7 @@ def open_statement(page, beginning):
 
 def check_visitor(browser, node, pictures):
     page = Page(browser, node, is_operator=False)
-    wait("the page asks for a login", lambda: "Only operators" in page.run("document.body.innerText"))
+    wait("the page asks for a login", lambda: "Only operators" in page.run("document.body?.innerText ?? ''"))
     require("Where the time went" not in page.run("document.body.innerText"), "a visitor sees empty panels")
     page.picture(pictures / "visitor.png")
 
