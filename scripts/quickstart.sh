@@ -58,6 +58,11 @@ show slave1 "DROP DATABASE $demo"
 show master "DROP DATABASE $demo"
 
 master=$("$root/scripts/cluster.sh" address master)
+# The next step may be a kill of the master, for which both slaves must have their votes.
+for _ in {1..100}; do
+    if state=$("$DDBNODE" status "$master" 2>&1) && [ "$(grep -c ' streaming ' <<<"$state")" -ge 2 ]; then break; fi
+    sleep 0.2
+done
 first=$("$root/scripts/cluster.sh" address node1 | cut -d : -f 2)
 cat <<TEXT
 

@@ -1,6 +1,6 @@
 """usage: diagrams.py PERFORMANCE_PAGE DIRECTORY
 
-Draws the diagrams of the manual as SVG files. The chart takes its values from the page's first table.
+Draws the diagrams of the manual as SVG files. The chart takes its values from the page's section "Throughput".
 """
 
 import sys
@@ -116,7 +116,7 @@ def deployment() -> Drawing:
 
 
 def throughput(page: str) -> Drawing:
-    lines = page.splitlines()
+    lines = page.partition("## Throughput")[2].splitlines()
     start = next(index for index, line in enumerate(lines) if line.startswith("| sysbench workload |"))
     header, _, *rows = ([cell.strip() for cell in line.strip("|").split("|")] for line in lines[start:lines.index("", start)])
     columns = [index for index, name in enumerate(header) if name == "÷ Galera behind HAProxy"]
