@@ -8,7 +8,7 @@
   screenshot
            the README's picture of the dashboard
 
-Without a part: all of them. Splits need root, for network namespaces. $DDBNODE names a binary to test instead of building one.
+Without a part: all but screenshot. Splits need root, for network namespaces. $DDBNODE names a binary to test instead of building one.
 exit codes: 0 all is as promised; 1 something is not; 2 wrong command line
 """
 import argparse
@@ -43,6 +43,6 @@ sys.stdout.reconfigure(line_buffering=True)
 signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
 with exit_on_failure("monitoring"), Cluster() as cluster:
     cluster.begin()
-    for part in options.parts or PARTS:
+    for part in options.parts or [name for name in PARTS if name != "screenshot"]:
         cluster.settle()
         PARTS[part](cluster, options)
