@@ -17,10 +17,10 @@ from .testbed import ServerCrashError
 ORACLES: dict[str, Callable[[str, int], str]] = {
     "apply": apply.run, "replay": replay.run, "admin": admin.run, "breaks": breaks.run, "archive": archive.run, "import": imports.run,
     "direct": direct.run, "logins": logins.run, "housekeeping": housekeeping.run, "variables": variables.run, "ddl": ddl.run}
-# In release 0.2.0, these seeds find a crash in a merged cascade (apply 7), a slave that an XA transaction stops (apply 2), and an upsert that is
-# replayed onto other rows (replay 32). After changing the generator, check that they still do.
-DEFAULT_SEEDS = {"apply": [7, 2], "replay": [32], "admin": [1], "breaks": [1], "archive": [1], "import": [1], "direct": [1], "logins": [1],
-                 "housekeeping": [1], "variables": [1], "ddl": [1]}
+# In release 0.2.0, these seeds find a crash in a merged cascade (apply 7 and 2), and an upsert that is replayed onto other rows (replay 32).
+# After changing the generator, check that they still do.
+DEFAULT_SEEDS = {"apply": apply.FIXED_SEEDS, "replay": [32], "admin": [1], "breaks": [1], "archive": [1], "import": [1], "direct": [1],
+                 "logins": [1], "housekeeping": [1], "variables": [1], "ddl": [1]}
 
 
 def parse_arguments() -> argparse.Namespace:
@@ -28,7 +28,7 @@ def parse_arguments() -> argparse.Namespace:
         prog="scripts/test/generated.sh",
         description="Runs generated schemas and workloads on real clusters, and judges them by independent oracles.",
         epilog="$DDBNODE names a binary to test instead of building one. The exit code is 0 if all is clean, 1 after a failure, and 2 for a wrong "
-               "command line. Docs/Internals/Testing.md describes the oracles.")
+               "command line. Tests/Generated/README.md describes the oracles.")
     parser.add_argument("oracles", nargs="*", metavar="ORACLE", help=f"one of {', '.join(ORACLES)} (default: all)")
     mode = parser.add_mutually_exclusive_group()
     mode.add_argument("--seed", type=int, action="append", help="run this seed instead of the fixed ones; may be repeated")

@@ -19,7 +19,7 @@ usage: scripts/test/faults.sh [--rounds N] [--seed S] [--short] [--keep DIR] [--
   --no-failover  don't wait for a new master before the old one comes back
   --plain        run only the campaign's own clients, without generated schemas and workloads
 
-\$DDBNODE names a binary to test instead of building one, \$CAMPAIGN one of the campaign itself. What is done and checked: Docs/Internals/Testing.md.
+\$DDBNODE names a binary to test instead of building one, \$CAMPAIGN one of the campaign itself. What is done and checked: Tests/Faults/README.md.
 
 exit codes: 0 clean; 1 a check failed, or it could not be run to its end; 2 wrong command line
 TEXT

@@ -16,7 +16,7 @@ usage: scripts/test/suite.sh [--only TEXT]... [--files N] [--after FILE] [--shor
 With \$TMPDIR or DIR in memory, such as in /dev/shm, all of them take an hour less.
 
 Differences that are meant are listed, each with its reason, in Tests/Compatibility/ServerSuite/known-differences.txt. \$DDBNODE names a binary to test instead of building
-one, \$SUITE one of the program itself. What is run and compared: Docs/Internals/Testing.md.
+one, \$SUITE one of the program itself. What is run and compared: Tests/Compatibility/README.md.
 
 exit codes: 0 no difference without a reason; 1 there is one, or a slave stopped or differs; 2 wrong command line
 TEXT
