@@ -98,7 +98,8 @@ extension ClusterTier {
                     machines.log("demo").firstMatch(of: /node 1 is (\d+)/).flatMap { pid_t($0.1) }
                 }
                 machines.expect("ddbnode demo --port \(port)", exitsWith: 1, saying: "--port")
-                let client = "mariadb --no-defaults -h 127.0.0.1 -P \(port + 99) -N -e"
+                // Without --skip-ssl, a client of MariaDB 11.4 or later adds a warning to the output of a login without a password.
+                let client = "mariadb --no-defaults --skip-ssl -h 127.0.0.1 -P \(port + 99) -N -e"
                 try machines.succeed("\(client) 'CREATE DATABASE shop; CREATE TABLE shop.t (id INT PRIMARY KEY)'")
                 let transaction = "BEGIN; INSERT INTO shop.t VALUES (7);\nsystem kill -9 \(master)\nCOMMIT; SELECT id FROM shop.t"
                 #expect(try machines.succeed("\(client) '\(transaction)'") == "7\n")

@@ -128,12 +128,15 @@ class Cluster:
         node = Node(self.home, len(self.nodes) + 1, binary, self.master() if self.nodes else None, settings)
         self.nodes.append(node)
         node.start().wait_until_serving()
+        if by_snapshot:
+            # A new slave forwards its clients to the master before its snapshot has begun.
+            wait(f"node {node.number} runs on a snapshot", lambda: "the snapshot is in use" in node.log.read_text(errors="replace"))
+            node.wait_until_serving()
         # As root, mariadb-install-db needs chown, so only the second start is without it.
         if not self.may_chown:
             node.stop()
             node.may_chown = False
             node.start().wait_until_serving()
-        require(not by_snapshot or node.took_snapshot(), f"node {node.number} took no snapshot")
         return node
 
     def add_gateway(self, binary: str, **settings: Any) -> Node:
