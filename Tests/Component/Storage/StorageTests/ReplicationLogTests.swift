@@ -44,6 +44,37 @@ import Testing
         }
     }
 
+    @Test func `a reader may pause for longer than the server's net_write_timeout`() async throws {
+        try await withServer { server in
+            try await server.sql("CREATE TABLE test.t (id INT PRIMARY KEY, filler TEXT)")
+            let start = try await server.position()
+            // The transaction exceeds the socket's buffers, so the server must wait for the reader.
+            try await server.sql("INSERT INTO test.t SELECT seq, REPEAT('x', 10000) FROM test.seq_1_to_1000")
+            try await server.sql("SET GLOBAL net_write_timeout = 1")
+            let end = try await server.position()
+            let made = try await TestContext.make([1], on: server)
+            let (log, events, failure) = (made.context.replicationLog, Held(0), Held<String?>(nil))
+            made.context.appliedPosition.recordPolledPosition(to: end)
+            let reader = try await onLoop { _ in
+                log.committedTransactions(after: start, readerID: 900) { _, _, _ in
+                    events.value += 1
+                    return events.value > 1
+                } failed: {
+                    failure.value = $0
+                }
+            }
+            try await until("the reader pauses") { events.value == 1 }
+            try await Task.sleep(for: .seconds(3))
+            try await onLoop { _ in reader.resume() }
+            try await until("the reader ends") { reader.position == end || failure.value != nil }
+            #expect(failure.value == nil)
+            try await onLoop { _ in
+                reader.close()
+                made.end()
+            }
+        }
+    }
+
     @Test func `the lowest pin counts until it is released`() async throws {
         let made = try await TestContext.make([1])
         let (log, low, high) = (made.context.replicationLog, Position(GTID("0-1-5")), Position(GTID("0-1-9")))
