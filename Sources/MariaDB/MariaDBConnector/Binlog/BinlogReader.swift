@@ -39,11 +39,12 @@ package final class BinlogReader: ChannelHandler {
     /// - Parameters:
     ///   - serverID: must be unique among this database's readers.
     ///   - semiSync: makes commits wait for `acknowledge`, if the server is configured for it. `wantsAck` marks the events that they wait for.
+    ///   - pauseSecondsMax: the server ends a dump that is paused for longer. Without it, the server's `net_write_timeout` applies.
     ///   - event: receives each event, which is valid only during the call. Returns false to pause until `resume()`.
     ///   - more: if set, receives the rest of a large event, and `event` receives only its start (at least some ten thousand bytes).
     ///   - ended: called once, unless `close()` comes first.
     package init(
-        _ loop: EventLoop, _ target: DatabaseTarget, after position: Position, serverID: UInt32, semiSync: Bool = false,
+        _ loop: EventLoop, _ target: DatabaseTarget, after position: Position, serverID: UInt32, semiSync: Bool = false, pauseSecondsMax: Int? = nil,
         event: @escaping (UnsafeRawBufferPointer, _ wantsAck: Bool) -> Bool,
         more: ((UnsafeRawBufferPointer, _ isLast: Bool) -> Bool)? = nil, ended: @escaping (BinlogReaderEnd) -> Void
     ) {
@@ -55,6 +56,7 @@ package final class BinlogReader: ChannelHandler {
         var target = target
         target.setupStatements += BinlogDump.setupStatements(
             after: position.gtid.map { [$0] } ?? [], semiSync: semiSync, heartbeatNanoseconds: Self.heartbeatNanoseconds)
+        if let pauseSecondsMax { target.setupStatements.append("SET SESSION net_write_timeout=\(pauseSecondsMax)") }
         connectAttempt = MariaDBConnection.open(loop, target, for: self) { $0.handleConnectResult($1) }
     }
 

@@ -12,7 +12,7 @@ import MariaDBConnector
 
     /// The timeout of one wait for a commit. The reader then waits again.
     private static let commitWaitMs = 10_000
-    /// The server ends a dump that is paused for longer. This outlasts the retries of a request to a backup store, which pause the archiver.
+    /// This outlasts the retries of a request to a backup store, which pause the archiver.
     private static let pauseSecondsMax: Int = 900
 
     /// The last transaction that was delivered completely. After a failure, a new reader continues from here.
@@ -38,13 +38,12 @@ import MariaDBConnector
         self.consume = consume
         self.onFailure = failed
         let isPartial = log.directory.state.hasPartialBinlog
-        guard var target = log.database.administratorTarget, !isPartial else {
+        guard let target = log.database.administratorTarget, !isPartial else {
             loop.after(milliseconds: 0) { [self] in fail(isPartial ? "the database's binlog is partial" : "the database is down") }
             return
         }
-        target.setupStatements.append("SET SESSION net_write_timeout=\(Self.pauseSecondsMax)")
         retentionPin = log.retainLog { [self] in position }
-        binlogReader = BinlogReader(loop, target, after: start, serverID: readerID) { [self] event, _ in
+        binlogReader = BinlogReader(loop, target, after: start, serverID: readerID, pauseSecondsMax: Self.pauseSecondsMax) { [self] event, _ in
             log.recordBinlogUse()
             return received(event)
         } ended: { [self] end in
