@@ -309,14 +309,16 @@ let tools: [Target] = [
 ]
 
 /// This program links only with libFuzzer's runtime, which scripts/test/fuzz.sh supplies.
-let fuzzer: Target = program(
-    "Tests/Fuzz/Fuzz",
-    [
-        "BinlogFormat", "ClusterModel", "Consensus", "DataDirectory", "Digests", "EventLoop", "HTTPProtocol", "MySQLProtocol", "NodeConfig",
-        "PeerProtocol", "PeerTransport", "Release030Commands", "Release030Peers", "Replication", "StatementGate", "TLS", "Telemetry", "TextProtocol",
-    ], named: "fuzz")
+let fuzzer: Target = program("Tests/Fuzz/Fuzz", ["FuzzTargets"], named: "fuzz")
 
 let testTargets: [Target] = [
+    module(
+        "Tests/Fuzz/FuzzTargets",
+        [
+            "BinlogFormat", "ClusterModel", "Consensus", "DataDirectory", "Digests", "EventLoop", "HTTPProtocol", "JSONCoding", "MySQLProtocol",
+            "NodeConfig", "PeerProtocol", "PeerTransport", "Release030Commands", "Release030Peers", "Replication", "StatementGate", "TLS",
+            "Telemetry", "TextProtocol",
+        ]),
     module(
         "Tests/Support/ComponentHarness",
         [
@@ -415,6 +417,7 @@ let testTargets: [Target] = [
         ["BackupRepository", "BinlogFormat", "BlockingClient", "ClusterModel", "Digests", "NodeConfig", "NodeLogging", "StatementGate"],
         exclude: ["Golden"]),
     tests("Tests/Unit/Tools/CampaignTests", ["CampaignCore"]),
+    tests("Tests/Unit/Tools/FuzzTargetsTests", ["FuzzTargets"]),
     tests("Tests/Unit/Tools/LoadGeneratorTests", ["LoadGeneratorCore"]),
     tests("Tests/Unit/Tools/ServerSuiteTests", ["SuiteCore", "TableChecksums"]),
 ]

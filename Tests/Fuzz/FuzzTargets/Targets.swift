@@ -5,6 +5,7 @@ import DataDirectory
 import Digests
 import EventLoop
 import HTTPProtocol
+import JSONCoding
 import MySQLProtocol
 import NodeConfig
 import PeerProtocol
@@ -20,7 +21,7 @@ import TextProtocol
 /// Every parser that reads bytes from outside, by name.
 ///
 /// Each must end, and crash at nothing. Those that take bytes as they come must also find the same however those are cut.
-let targets: [String: @Sendable (UnsafeRawBufferPointer) -> Void] = [
+package let targets: [String: @Sendable (UnsafeRawBufferPointer) -> Void] = [
     "requests": requests, "sql": sql, "packets": packets, "replies": replies, "frames": frames, "peers": peers, "forwarded": forwarded,
     "binlog": binlog, "config": config, "state": state, "tls": tls, "console": console, "http": http,
 ]
@@ -51,7 +52,7 @@ private func requests(_ input: UnsafeRawBufferPointer) {
                 if case .fatal = next { return }
             }
         }
-        if let last = reader.ended() { found.append(last) }
+        if let last = reader.finishInput() { found.append(last) }
         return found
     }
     let pieces = read { body in inPieces(input, body) }
@@ -63,7 +64,7 @@ private func requests(_ input: UnsafeRawBufferPointer) {
 private func sql(_ input: UnsafeRawBufferPointer) {
     guard let first = input.first else { return }
     var mode = LexicalMode.standard
-    (mode.ansiQuotes, mode.noBackslashEscapes, mode.oracle) = (first & 1 != 0, first & 2 != 0, first & 4 != 0)
+    (mode.ansiQuotes, mode.noBackslashEscapes, mode.isOracleMode) = (first & 1 != 0, first & 2 != 0, first & 4 != 0)
     _ = classify(whole(input), mode: mode, prepared: PreparedStatements())
     _ = DigestText.of(Array(whole(input)), mode: mode, classes: [])
 }
@@ -80,7 +81,7 @@ private func http(_ input: UnsafeRawBufferPointer) {
     let pieces = read { body in inPieces(input, body) }
     precondition(pieces == read { $0(whole(input)) }, "requests depend on how their bytes are cut")
     for request in pieces.0 {
-        _ = (request.credentials, request.isCrossOrigin, request.hasAddressAsHost, request.query["lag"].map { LagLimit($0) })
+        _ = (request.credentials, request.isCrossOrigin, request.isSafeFromDNSRebinding, request.query["lag"].map { LagLimit($0) })
         if !request.body.isEmpty { _ = JSON.members(of: request.body) }
     }
 }
@@ -169,25 +170,27 @@ private func forwarded(_ input: UnsafeRawBufferPointer) {
 }
 
 private func tls(_ input: UnsafeRawBufferPointer) {
-    guard let transport = try? tlsOfServer?.transport() else { return }
+    guard let transport = try? tlsOfServer?.makeTransport() else { return }
     var wire: [UInt8] = []
     var isGood = true
-    inPieces(input) { if isGood { isGood = (try? transport.open($0, into: tlsRoom, answering: &wire)) != nil } }
+    inPieces(input) { if isGood { isGood = (try? transport.decrypt($0, into: tlsRoom, answering: &wire)) != nil } }
 }
 
 private let tlsOfServer = try? TLSContext.forIncoming(
-    ClientTLS(identity: TLSIdentity.make("fuzz", .server(["localhost"]))), [ClusterKey(secret: Array("0123456789abcdef".utf8))])
+    ClientTLS(identity: TLSIdentity.generate("fuzz", .server(["localhost"]))), [ClusterKey(secret: Array("0123456789abcdef".utf8))])
 nonisolated(unsafe) private let tlsRoom = UnsafeMutableRawBufferPointer.allocate(byteCount: 1 << 20, alignment: 16)
 
 // MARK: Files
 
 private func config(_ input: UnsafeRawBufferPointer) {
     _ = SettingsSource(file: "node.json").load(Array(input))
-    _ = ClusterConfiguration(releasedText: String(decoding: input, as: UTF8.self)).map { SettingsSource(file: nil).load(cluster: $0.values) }
+    for found in [JSON.decode(input, as: ClusterConfiguration.self), ClusterConfiguration(releasedText: String(decoding: input, as: UTF8.self))] {
+        _ = found.map { SettingsSource(file: nil).load(cluster: $0.values) }
+    }
 }
 
 private func state(_ input: UnsafeRawBufferPointer) {
-    let text = (try? ChecksummedText.text(of: Array(input))) ?? String(decoding: input, as: UTF8.self)
+    let text = (try? ChecksummedText.verifiedText(of: Array(input))) ?? String(decoding: input, as: UTF8.self)
     _ = try? NodeDirectory.State(text)
     _ = Membership.parse(text)
 }
