@@ -65,7 +65,7 @@ import Testing
 
     @Test func `the code has no forced unwrapping of errors or casts, no sleep and no unfinished work`() {
         let banned = ["try!", " as! ", "fatalError(", "TODO", "FIXME", "XXX", "Thread.sleep", "usleep("]
-        for file in Module.all.filter({ $0.kind != "tests" && $0.name != "ComponentHarness" && $0.name != "Fuzz" }).flatMap(\.files) {
+        for file in Module.all.filter({ $0.kind != "tests" && $0.name != "ComponentHarness" }).flatMap(\.files) {
             #expect(banned.filter(file.text.contains) == [], "\(file.path)")
         }
     }
