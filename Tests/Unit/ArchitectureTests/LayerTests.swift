@@ -70,6 +70,18 @@ import Testing
         }
     }
 
+    /// Swift wraps such a function in two more thunks at every `withLock`, until a call overflows the stack. A field of a struct is safe.
+    @Test func `the value of a Mutex is not a bare function`() {
+        let files = Module.shipped.flatMap(\.files)
+        let aliases = Set(files.flatMap { $0.text.matches(of: /typealias (\w+)[^=\n]*=[^\n]*->/).map(\.1) })
+        for file in files {
+            for value in file.text.matches(of: /Mutex<([^\[=\n]*)>/).map(\.1) {
+                let names = value.split { !$0.isLetter }
+                #expect(!value.contains("->") && aliases.isDisjoint(with: names), "\(file.path): keep \(value) in a struct")
+            }
+        }
+    }
+
     @Test func `the node's role is never cast down`() {
         for file in Module.shipped.flatMap(\.files) {
             #expect(

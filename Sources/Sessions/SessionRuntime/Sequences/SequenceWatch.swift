@@ -37,30 +37,29 @@ final class SequenceWatch: Sendable {
     /// Replicates the marks that a statement needs.
     typealias Keeper = @LoopActor @Sendable (SequenceUse, @escaping @LoopActor @Sendable (Outcome) -> Void) -> Void
 
+    private struct Keepers {
+        /// Nil unless this node serves as master.
+        var current: Keeper?
+        /// The keeper of the statements that began before `runBeganNs`.
+        var former: Keeper?
+        var runBeganNs: UInt64 = 0
+    }
+
     private static let ddlClasses: StatementClasses = [StatementClasses(.tableDefinition), StatementClasses(.drop)]
 
     private let schema: SharedSchema
-    /// Nil unless this node serves as master.
-    private let keeper: Mutex<Keeper?> = Mutex(nil)
-    /// The keeper of the statements that began before `runBeganNs`.
-    private let formerKeeper: Mutex<Keeper?> = Mutex(nil)
-    private let runBeganNs: Atomic<UInt64> = Atomic(0)
+    private let keepers: Mutex<Keepers> = Mutex(Keepers())
 
     init(_ schema: SharedSchema) { self.schema = schema }
 
-    func publish(_ new: @escaping Keeper) { keeper.withLock { $0 = new } }
+    func publish(_ new: @escaping Keeper) { keepers.withLock { $0.current = new } }
 
     /// Call this when the database opens again after its keeper has stopped, before another keeper starts.
-    func beginRun(nowNs: UInt64) {
-        guard let stopped = keeper.withLock({ $0 }) else { return }
-        formerKeeper.withLock { $0 = stopped }
-        runBeganNs.store(nowNs, ordering: .releasing)
-        keeper.withLock { $0 = nil }
-    }
+    func beginRun(nowNs: UInt64) { keepers.withLock { if let stopped = $0.current { $0 = Keepers(former: stopped, runBeganNs: nowNs) } } }
 
     private func keeper(at beganNs: UInt64) -> Keeper? {
-        let current: Keeper? = keeper.withLock { $0 }
-        return beganNs < runBeganNs.load(ordering: .acquiring) ? formerKeeper.withLock { $0 } : current
+        let found: Keepers = keepers.withLock { $0 }
+        return beganNs < found.runBeganNs ? found.former : found.current
     }
 
     /// Returns false for nearly all statements on a server without sequences.

@@ -42,4 +42,14 @@ import Testing
         #expect(try await keeper(of: sql, beganNs: 99, watch) == "stopped")
         #expect(try await keeper(of: sql, beganNs: 201, watch) == "new")
     }
+
+    @Test func `a keeper is still called after 300,000 statements`() async throws {
+        let watch = SequenceWatch(try await #require(TestServer.shared).readSchema().shared)
+        watch.publish { $1(.failed(reason: "reached")) }
+        var texts = ClassificationCache()
+        let sql = Array("DROP TABLE t".utf8)
+        let statement = Statement(sql, try texts.classification(sql, mode: .standard, prepared: PreparedStatements()).get())
+        for _ in 0..<300_000 { _ = watch.use(by: statement, beganNs: 0, LocalState(), mode: .standard) }
+        #expect(try await keeper(of: "CREATE SEQUENCE d.s", beganNs: 0, watch) == "reached")
+    }
 }
