@@ -113,6 +113,8 @@ struct SessionCommands {
     private func findOutcome(of id: TransactionID) {
         let lookup = OutcomeLookup(environment)
         guard environment.role == .slave else {
+            // A replay follows if the session's commit was lost.
+            scope.isReplaying = scope.state.isForwarded
             return (scope.gateway == nil ? lookup.findOnMaster : lookup.findForGateway)(id) { result in
                 do throws(ReplyError) { session.answer(try result.get().replyFields) } catch { session.answer(error) }
             }
