@@ -31,7 +31,7 @@ OWN_SERVER = re.compile(
     rb"|(delete +from|update|rename +table|truncate( +table)?|alter +table|drop +table|replace( +into)?|insert( +into)?) +mysql\.(user|global_priv)\b")
 USES_DATA_DIRECTORY = re.compile(rb"(?i)@@(global\.)?(datadir|pid_file)|\$MYSQLD_DATADIR")
 # A gateway shows other values of these after a change of master.
-OF_ONE_NODE = re.compile(r"SET GLOBAL (SERVER_ID|\w+_LOG_FILE)=")
+OF_ONE_NODE = re.compile(r"SET GLOBAL (SERVER_ID|\w+_LOG_FILE|LOG_SLOW_QUERY_FILE)=")
 # These files may leave a server that later files cannot use, so each runs on new servers.
 DAMAGES_SERVER = re.compile(rb"(?i)(create|replace|drop|rename) +table +mysql\.|xa +prepare")
 

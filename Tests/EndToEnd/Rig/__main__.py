@@ -54,6 +54,7 @@ def main(suite: str, packages: str, form: str, *scenarios: str) -> None:
             began = time.monotonic()
             try:
                 result = SCENARIOS[name](machines, form == "long")
+                machines.check_no_crash()
             except oracles.SuiteError as error:
                 print(f"FAILED {name}: {error}")
                 failed.append(name)

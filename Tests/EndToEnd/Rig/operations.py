@@ -108,7 +108,8 @@ def change_settings(rig: Rig) -> None:
     expect("ddbnode backup allow", first, f"{enable} /backup", succeeds=False)
     for machine in machines:
         machine.shell("ddbnode backup allow /backup; ddbnode backup allow /missing/share")
-    first.shell(f"{pool} 1000T")
+    expect("nothing was changed", first, f"{pool} 1000T", succeeds=False)
+    first.shell(f"{pool} 1000T --force")
     expect("withdrawn", first, "ddbnode restart --rolling --yes", succeeds=False)
     expect("A restart is needed", first, f"{pool} 320M")
     first.run("ddbnode", "restart", "--rolling", "--yes")

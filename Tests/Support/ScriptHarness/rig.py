@@ -186,6 +186,15 @@ class Rig(Cluster):
             self.command("switchover", "--to", service.machine.name, "--yes")
         self.wait_until_well()
 
+    def check_no_crash(self) -> None:
+        """systemd restarts a program that has crashed, so a scenario may not notice. Tests and the watchdog send KILL and ABRT."""
+        for machine in self.machines:
+            text = log.read_text(errors="replace") if (log := machine.log("ddbnode")).exists() else ""
+            signals = re.findall(r"Main process exited, code=(?:killed|dumped), status=\d+/(\w+)", text)
+            crashes = [name for name in signals if name not in ("KILL", "TERM", "ABRT")]
+            crashes += ["ABRT"] * (signals.count("ABRT") - text.count("Watchdog timeout"))
+            require(not crashes, f"ddbnode has crashed on {machine.name} with SIG{', SIG'.join(crashes)}")
+
     def problems(self) -> str:
         gateway = self.application.log("ddbnode").read_text(errors="replace").splitlines()[-4:]
         return "\n".join([super().problems(), *(f"  gateway: {line[:400]}" for line in gateway)])
