@@ -56,6 +56,10 @@ package struct RPCServerMachine: Sendable {
             clientHello = hello
             let features: [Action] = hello.supportedVersions.newest > .oldestSupported ? [.send(.features(Feature.all))] : []
             return features + [.send(.welcome(Frame.Welcome(id: ownID, proof: identity.masterProof(challenge, hello, id: ownID))))]
+        // A node also looks for a silent member at its configured master address. The client is not authenticated, so its text is not used.
+        case (.challenged, .refused(let refusal)) where refusal.reason == .idTaken:
+            state = .closed
+            return [.close(LinkRefusal(.idTaken, "it was looking for another node at this address"))]
         case (.ready, .refused(let refusal)):
             state = .closed
             return [.close(refusal)]

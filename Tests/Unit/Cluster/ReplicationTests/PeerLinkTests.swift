@@ -71,6 +71,11 @@ private struct Peers {
         #expect(peers.answerer.received(.ask(["hold"]), nowMs: 0) == [])
     }
 
+    @Test func `a node that was not the wanted one reports that, and no protocol error`() throws {
+        var peers = try Peers(wanted: 3)
+        #expect(peers.greet() == [.close(LinkRefusal(.idTaken, "it was looking for another node at this address"))])
+    }
+
     @Test func `another node than the wanted one is asked nothing`() throws {
         var peers = try Peers(wanted: 3)
         #expect(peers.meet() == [])
