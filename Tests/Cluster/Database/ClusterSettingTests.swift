@@ -4,6 +4,15 @@ import Testing
 extension ClusterTier {
     /// Global variables and scheduled events belong to the cluster, not to one master.
     @Suite struct ClusterSettingTests {
+        @Test func `a server without a thread pool stores no size for it, which every node would refuse`() throws {
+            try Cluster.runWithSchema([]) { cluster in
+                let master = try Driver(cluster.master)
+                try master.run("SET GLOBAL thread_pool_size = 4, group_concat_max_len = 1000")
+                #expect(try master.run("SELECT @@thread_pool_size") == ["0"])
+                #expect(try master.run(".settings") == ["group_concat_max_len|1000"])
+            }
+        }
+
         @Test func `SET GLOBAL reaches every node, lasts, and is removed by DEFAULT`() throws {
             try Cluster.runWithSchema([], ["database": #"{"options": {"group_concat_max_len": 777, "innodb_log_file_size": "32M"}}"#]) { cluster in
                 let read = "SELECT @@time_zone, @@group_concat_max_len, @@tx_isolation, @@long_query_time, @@lc_messages"

@@ -55,7 +55,9 @@ package struct StoredGlobals: Equatable {
     ///
     /// - Parameter refused: the stored variables whose values this server does not have.
     func storingSQL(_ assignments: [GlobalAssignment], current: GlobalVariables, refused: Set<String> = []) -> [String] {
-        let shared: [GlobalAssignment] = assignments.filter { GlobalAssignment.isClusterWide($0.name) && current[$0.name] != nil }
+        let shared: [GlobalAssignment] = assignments.filter {
+            GlobalAssignment.isClusterWide($0.name) && current[$0.name] != nil && ($0.isDefault || !current.unassignable.contains($0.name))
+        }
         guard !shared.isEmpty else { return [] }
         var sequence: UInt64 = all.last?.sequence ?? 0
         func replacingSQL(_ name: String) -> String {
@@ -69,7 +71,7 @@ package struct StoredGlobals: Equatable {
             return assignment.isDefault ? names(ofOption: option) : byOption[option]?.map(\.name) ?? []
         }
         // An assignment can change other variables, whose former values a restarted node would otherwise get back.
-        let excluded: Set<String> = refused.union(replaced.joined()).union([Self.schedulerVariable])
+        let excluded: Set<String> = refused.union(replaced.joined()).union(current.unassignable + [Self.schedulerVariable])
         var statements: [String] = all.filter { setting in
             !excluded.contains(setting.name) && current[setting.name].map { $0.value != setting.value } == true
         }.map { replacingSQL($0.name) }
@@ -123,6 +125,9 @@ struct GlobalVariables {
     init(rows: [[String?]]) {
         for row in rows where row.count == 3 { variables[row[0] ?? ""] = (row[1], row[2]?.contains("INT") == true || row[2] == "DOUBLE") }
     }
+
+    /// The variables whose current values no server accepts. Without a thread pool, the server cuts any size that it is given down to 0.
+    var unassignable: [String] { self["thread_pool_size"]?.value == "0" ? ["thread_pool_size"] : [] }
 
     subscript(name: String) -> (value: String?, isNumeric: Bool)? { variables[name] }
 }
