@@ -43,8 +43,11 @@ struct GatewayPartition: Blow {
 /// All connections between the master and other nodes are reset, some times a second; none of them may leave anything open.
 struct CutLinks: Blow {
     private static let everyMs = 150...300
-    /// Of the load's own clients, who come and go; and who all come to a node that becomes master.
-    private static let (spare, spareOfNewMaster) = (16, 40)
+    /// The load's own clients connect and disconnect.
+    private static let spare: Int = 16
+    private static let threadsOfNewMaster: Int = 40
+    /// After the start or the previous fault, the load runs for this time to fill the pools before anything is counted.
+    private static let warmUpMs: Int = 5_000
     private static let tidyMsMax = 60_000
 
     let network: Network
@@ -62,6 +65,7 @@ struct CutLinks: Blow {
     private var nodes: [NodeProcess] { [master] + slaves }
 
     mutating func prepare() throws(Failure) {
+        try hold(milliseconds: Self.warmUpMs)
         var before: [Holdings] = []
         try insist("what nodes have open is not known") {
             before = nodes.compactMap { Holdings($0) }
@@ -90,11 +94,16 @@ struct CutLinks: Blow {
     var tally: String? { "\(cuts) resets" }
 
     func harm() throws(Failure) -> Violation? {
+        let formerMaster: Holdings = before[0]
         for (node, before) in zip(nodes, before) {
             let trouble = try wait(milliseconds: Self.tidyMsMax) {
                 guard let now = Holdings(node) else { return "it does not tell" }
-                let isNewMaster = node !== master && node.standing?.isMaster ?? false
-                return now.isBack(to: before, within: isNewMaster ? Self.spareOfNewMaster : Self.spare) ? nil : "\(now)"
+                guard node !== master, node.standing?.isMaster ?? false else { return now.isBack(to: before, within: Self.spare) ? nil : "\(now)" }
+                // A new master takes over the sessions of slaves and gateways. Threads belong to the process, whatever its role.
+                let isBack: Bool =
+                    now.descriptors <= formerMaster.descriptors + Self.spare && now.connections <= formerMaster.connections + Self.spare
+                    && now.threads <= before.threads + Self.threadsOfNewMaster
+                return isBack ? nil : "\(now); the former master: \(formerMaster)"
             }
             if let trouble { return Violation(.harm, nil, "after \(cuts) resets node \(node.number) has open: \(trouble); before: \(before)") }
         }
