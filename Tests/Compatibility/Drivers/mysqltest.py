@@ -55,6 +55,9 @@ def copy_tests(home):
             if file.suffix in (".test", ".inc"):
                 text = LOGIN.sub(rb"\1" + ACCOUNT.encode(), file.read_bytes())
                 file.write_bytes(LOCAL_ACCOUNT.sub(b"@" + HOST.encode(), text) if RIG_PASSWORD else text)
+    # This file deadlocks if another statement overtakes its blocked ALTER. With WAIT, a node leaves the ALTER in the server's queue.
+    queued = copy / "main/flush-innodb.test"
+    queued.write_bytes(queued.read_bytes().replace(b"ALTER TABLE t1 ADD INDEX i1(b)", b"ALTER TABLE t1 WAIT 600 ADD INDEX i1(b)"))
     # A node's own connections come and go.
     for name in ("count_sessions.inc", "wait_until_count_sessions.inc"):
         (copy / "include" / name).write_text("")
