@@ -11,11 +11,13 @@ network=ddbdeploy$$
 cleanups=()
 
 clean_up() {
-    local status=$? index
+    local status=$? index pid
     trap - EXIT
     set +e
     if [ $status -ne 0 ] && [ $status -ne 77 ]; then tail -n 15 "$work"/*.log >&2; fi
     for ((index = ${#cleanups[@]} - 1; index >= 0; index--)); do eval "${cleanups[index]}" 2>/dev/null; done
+    # A writer that waits for a file in the work directory would otherwise outlive a failed test.
+    for pid in $(jobs -pr); do end_process KILL "$pid" 2>/dev/null; done
     rm -rf --one-file-system "$work"
     exit $status
 }
