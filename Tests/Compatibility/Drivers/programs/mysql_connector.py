@@ -38,3 +38,6 @@ with connector.connect(**login) as connection:
     with connection.cursor() as cursor:
         cursor.execute("SELECT @@collation_connection, DATABASE()")
         print(cursor.fetchall())
+# The C extension can crash in OpenSSL when the interpreter frees the pool at exit, also with a plain server.
+sys.stdout.flush()
+os._exit(0)
