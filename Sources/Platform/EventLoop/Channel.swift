@@ -11,6 +11,7 @@ package final class Channel: DescriptorWatcher, IterationEndWork {
     private static let readsPerEvent = 4
     private static let closeTimeoutMs = 10_000
     private static let peerCheckIntervalMs = 1000
+    private static let sendFlags: Int32 = Int32(MSG_NOSIGNAL | MSG_DONTWAIT)
 
     package let loop: EventLoop
     package private(set) var descriptor: Int32
@@ -52,7 +53,7 @@ package final class Channel: DescriptorWatcher, IterationEndWork {
     /// The time on the loop's clock since which the peer has accepted no pending output. Nil if no output is pending.
     package private(set) var outputStalledSinceMs: Int?
 
-    /// Takes ownership of the descriptor, which must be a connected, non-blocking stream socket.
+    /// Takes ownership of the descriptor, which must be a connected stream socket. It may be in blocking mode, as libmariadb's are.
     package init(_ loop: EventLoop, _ descriptor: Int32) {
         self.loop = loop
         self.descriptor = descriptor
@@ -203,7 +204,7 @@ package final class Channel: DescriptorWatcher, IterationEndWork {
         guard encryptPendingPlaintext() else { return }
         while sentOffset < outputBuffer.count {
             let count = outputBuffer.withUnsafeBytes {
-                send(descriptor, $0.baseAddress.map { $0 + sentOffset }, outputBuffer.count - sentOffset, Int32(MSG_NOSIGNAL))
+                send(descriptor, $0.baseAddress.map { $0 + sentOffset }, outputBuffer.count - sentOffset, Self.sendFlags)
             }
             if count < 0 {
                 if errno == EINTR { continue }
@@ -281,7 +282,7 @@ package final class Channel: DescriptorWatcher, IterationEndWork {
     private func readAvailable() {
         for _ in 0..<Self.readsPerEvent {
             guard isOpen, shouldRead else { return }
-            let count = recv(descriptor, loop.readBuffer.baseAddress, loop.readBuffer.count, 0)
+            let count = recv(descriptor, loop.readBuffer.baseAddress, loop.readBuffer.count, Int32(MSG_DONTWAIT))
             if count > 0 {
                 processInput(UnsafeRawBufferPointer(rebasing: loop.readBuffer[..<count]))
                 if count < loop.readBuffer.count { return }
@@ -374,7 +375,7 @@ package final class Channel: DescriptorWatcher, IterationEndWork {
     /// Makes one attempt to send a final message before `close()`. Bytes that the kernel does not accept immediately are lost.
     package func sendBestEffort(_ bytes: [UInt8]) {
         guard isOpen, unsentBytes == 0, transport == nil else { return }
-        _ = bytes.withUnsafeBytes { send(descriptor, $0.baseAddress, $0.count, Int32(MSG_NOSIGNAL)) }
+        _ = bytes.withUnsafeBytes { send(descriptor, $0.baseAddress, $0.count, Self.sendFlags) }
     }
 
     package func fail(_ error: TransportError) { tearDown(.tlsFailed(error)) }
@@ -386,7 +387,7 @@ package final class Channel: DescriptorWatcher, IterationEndWork {
         guard isOpen else { return }
         if how == .closedLocally, unsentBytes == 0, let transport {
             transport.appendCloseNotify(into: &outputBuffer)
-            _ = send(descriptor, outputBuffer, outputBuffer.count, Int32(MSG_NOSIGNAL))
+            _ = send(descriptor, outputBuffer, outputBuffer.count, Self.sendFlags)
         }
         if let watchID { loop.unwatch(watchID, descriptor) }
         Glibc.close(descriptor)

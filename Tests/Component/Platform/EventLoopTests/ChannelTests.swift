@@ -61,6 +61,28 @@ struct ChannelTests {
         func channelClosed(_ end: ChannelCloseReason) { ends.append(end) }
     }
 
+    /// Input that fills the read buffer exactly causes a second read, and large output fills the socket.
+    @Test(arguments: [false, true]) func `a socket in blocking mode does not block the loop`(isSending: Bool) async throws {
+        var ends: [Int32] = [0, 0]
+        try #require(socketpair(AF_UNIX, Int32(SOCK_STREAM.rawValue), 0, &ends) == 0)
+        let (own, peer, bufferBytes) = (ends[0], ends[1], 128 << 10)
+        defer { close(peer) }
+        var timeout = timeval(tv_sec: 5, tv_usec: 0)
+        for option in [SO_RCVTIMEO, SO_SNDTIMEO] { setsockopt(own, SOL_SOCKET, option, &timeout, socklen_t(MemoryLayout<timeval>.size)) }
+        let all = pattern(1 << 20)
+        if !isSending { try #require(send(peer, all, bufferBytes, Int32(MSG_DONTWAIT)) == bufferBytes) }
+        let began = ContinuousClock.now
+        let talker = try await onLoop { loop in
+            let talker = Talker(Channel(loop, own), all)
+            try talker.channel.start(talker)
+            if isSending { talker.send() }
+            return talker
+        }
+        try await until("the transfer") { isSending ? talker.channel.totalBytesSent > 0 : talker.received == bufferBytes }
+        try await onLoop { _ in talker.channel.close() }
+        #expect(began.duration(to: .now) < .seconds(5))
+    }
+
     @Test func `writes of all sizes arrive whole and in order, both ways, with little waiting here`() async throws {
         let pair = try tcpPair()
         _ = fcntl(pair.1, F_SETFL, O_NONBLOCK)
