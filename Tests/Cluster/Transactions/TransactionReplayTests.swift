@@ -71,6 +71,36 @@ extension ClusterTier {
             }
         }
 
+        @Test(arguments: ["kill", "database"]) func `a statement that is lost between its rows and its end runs again`(_ change: String) throws {
+            // The server sends the first rows of each statement, and then waits for the last row's lock.
+            let columns = "id, REPEAT('x', 8000)"
+            let statements = [
+                "REPLACE INTO r0 SELECT seq FROM seq_1_to_20 RETURNING \(columns)", "DELETE FROM r1 ORDER BY id RETURNING \(columns)",
+                "SELECT \(columns) FROM r2 FOR UPDATE",
+            ]
+            let tables = statements.indices.map { "CREATE TABLE r\($0) (id INT PRIMARY KEY) SELECT seq AS id FROM seq_1_to_20" }
+            try Cluster.runWithGateway(tables) { cluster, session in
+                let root = try Driver(socket: cluster.master.socket, user: "root")
+                try root.run("BEGIN")
+                let clients = try statements.enumerated().map { index, sql in
+                    try root.run("SELECT * FROM d.r\(index) WHERE id = 20 FOR UPDATE")
+                    nonisolated(unsafe) let driver = try session(index == 0 ? "SET autocommit = 0" : "BEGIN")
+                    return Background { try driver.run(sql) + driver.run("COMMIT") }
+                }
+                try waitUntil("all wait") { try root.run("SHOW STATUS LIKE 'Innodb_row_lock_current_waits'")[0].hasSuffix("|3") }
+                // The node has relayed the rows by the time that it answers a later request.
+                _ = try session("DO 1")
+                try withExtendedLifetime(root) { try cluster.changeMaster(by: change) }
+                let ids = (1...20).map(String.init)
+                #expect(try clients.map { try $0.value().map { String($0.prefix { $0 != "|" }) } } == [ids, ids, ids])
+                let reader = try session("BEGIN")
+                #expect(try statements.indices.flatMap { try reader.run("SELECT COUNT(*) FROM r\($0)") } == ["20", "0", "20"])
+                // These rows exceed what the gateway holds.
+                let large = try reader.run("DELETE FROM r0 ORDER BY id RETURNING id, REPEAT('x', 30000)")
+                #expect(large.elementsEqual(ids.map { "\($0)|" + String(repeating: "x", count: 30000) }))
+            }
+        }
+
         private final class Tally: Sendable {
             let isOver = Atomic(false)
             let killCount = Atomic(0)

@@ -134,8 +134,13 @@ package struct ForwardingMachine {
     /// Whether the master may be running the client's request.
     package var isRequestInFlight: Bool { connectionPhase == .open && exchange.steps.first?.isReplyRelayed == true }
 
-    /// Whether the request in flight is an autocommit write that can run again, as long as its client has none of its rows.
-    package var mayRepeatWrite: Bool { exchange.options.outcomeID != nil && !exchange.hasRelayedReply && isRequestInFlight }
+    /// Whether the statement in flight can run again, as long as its client has none of its rows.
+    ///
+    /// - Parameter isRecorded: whether the session's transaction is recorded for a replay.
+    package func mayRepeatStatement(isRecorded: Bool) -> Bool {
+        guard !exchange.hasRelayedReply, isRequestInFlight, case .statement(let statement)? = exchange.steps.first else { return false }
+        return exchange.options.outcomeID != nil || isRecorded && !statement.classification.mayCommitTransaction
+    }
 
     // MARK: Requests
 

@@ -533,12 +533,11 @@ struct StatementRunner {
     private func connectionLost(_ statement: LocalStatement, _ error: DatabaseError, _ stream: ReplyStream, _ lease: ConnectionLease) {
         let isQuery: Bool = statement.statement.form.executesStatement && statement.classification.isPlainRead
         let mayWait: Bool =
-            (isQuery || statement.statement.form.isPreparation || statement.statement.changesOnlySession)
+            !stream.hasSentToClient && (isQuery || statement.statement.form.isPreparation || statement.statement.changesOnlySession)
             && (scope.localPins.isEmpty || scope.state.canSuspend(executor.connectionFacts))
         let endsSession: Bool = scope.state.endsWithDatabase && !(error == .closed && mayRunAgain(statement, after: error))
-        guard statement.mayBeRerouted, !stream.hasSentToClient, mayWait || endsSession else {
-            return retryOrReportLoss(statement, error, stream, lease)
-        }
+        // Only the forwarding node knows whether rows have reached its client.
+        guard statement.mayBeRerouted, mayWait || endsSession else { return retryOrReportLoss(statement, error, stream, lease) }
         environment.checkWhetherDatabaseIsLost { isLost in
             guard lease.isActive else { return }
             // The database may have restarted since it closed the connection. A ROLLBACK has then got what it asks for.

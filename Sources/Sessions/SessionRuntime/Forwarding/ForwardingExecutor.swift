@@ -8,6 +8,7 @@ import NodeCore
 import NodeLogging
 import PeerProtocol
 import SessionMachine
+import StatementGate
 import TLS
 
 /// Runs a slave session's statements on the master: performs the actions of its `ForwardingMachine`, and relays the replies.
@@ -21,8 +22,10 @@ final class ForwardingExecutor: StatementExecutor, ForwardedConnectionOwner {
     private var pendingColumns: [ColumnDefinition] = []
     private var columnCount = 0
     private var hasTextRows = true
-    /// The rows of an autocommit write that may have to run again. They outlive its connection, because it may have committed.
+    /// The rows of a statement that may have to run again. They outlive its connection, because an autocommit write may have committed.
     private var heldRows: ResultBuffer?
+    /// The rows of a plain read are never held. After those of other statements, the master may commit or read the session's state.
+    private var isPlainRead: Bool = false
 
     /// Whether the current request may commit, so that its reply acknowledges a write.
     private var mayCommit = false
@@ -41,6 +44,7 @@ final class ForwardingExecutor: StatementExecutor, ForwardedConnectionOwner {
         heldRows = nil
         hasTextRows = execution.statement.form.isText
         mayCommit = execution.statement.classification.mayCommit
+        isPlainRead = execution.statement.classification.isPlainRead
         let hasAccount: Bool = hasLogin
         let isOnGateway: Bool = scope.gatewayLogin != nil
         let client = inPlace(&scope.state) { ForwardingMachine.ClientSettings($0, hasAccount: hasAccount, isOnGateway: isOnGateway) }
@@ -210,7 +214,8 @@ final class ForwardingExecutor: StatementExecutor, ForwardedConnectionOwner {
         case .done(let fields): end = .fields(fields)
         case .column, .row, .rows:
             end = nil
-            guard mayCommit, scope.state.forwarding.mayRepeatWrite, heldRows?.isFull != true else { break }
+            guard !isPlainRead, scope.state.forwarding.mayRepeatStatement(isRecorded: scope.replies.isSummarizing), heldRows?.isFull != true
+            else { break }
             let buffer: ResultBuffer = heldRows ?? ResultBuffer()
             heldRows = buffer
             return relay(part, to: buffer) ? () : protocolViolated()
