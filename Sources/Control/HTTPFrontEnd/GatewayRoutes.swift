@@ -25,6 +25,8 @@ package struct GatewayRoutes {
     }
 
     private var node: NodeFacts { service.environment.node }
+    private var hangProblem: String? { service.environment.sharedState.hangProblem }
+    private var problem: String? { hangProblem ?? node.gatewayProblem }
     private var clientCount: Int { service.environment.sharedState.slots.clientCount }
 
     private func response(to request: HTTPRequest) -> HTTPResponse {
@@ -32,8 +34,8 @@ package struct GatewayRoutes {
             return HTTPResponse(.methodNotAllowed, error: "a gateway allows only GET, HEAD, OPTIONS").addingHeader("Allow", "GET, HEAD, OPTIONS")
         }
         switch request.path {
-        case "/liveness": return HTTPResponse(.ok, state)
-        case "/", "/health", "/readiness": return HTTPResponse(node.gatewayProblem == nil ? .ok : .unavailable, state)
+        case "/liveness": return HTTPResponse(hangProblem == nil ? .ok : .unavailable, state)
+        case "/", "/health", "/readiness": return HTTPResponse(problem == nil ? .ok : .unavailable, state)
         case "/metrics": return HTTPResponse(.ok, type: "text/plain; version=0.0.4; charset=utf-8", body: Array(metrics.utf8))
         default: return HTTPResponse(.notFound, error: "there is nothing here; a gateway has /health, /readiness, /liveness and /metrics")
         }
@@ -42,7 +44,7 @@ package struct GatewayRoutes {
     private var state: JSON {
         .object([
             ("role", .text("gateway")), ("master", .text(node.masterAddress?.description)), ("clients", .number(clientCount)),
-            ("problem", .text(node.gatewayProblem)),
+            ("problem", .text(problem)),
         ])
     }
 
@@ -52,7 +54,7 @@ package struct GatewayRoutes {
             PrometheusWriter.formatLabel("cluster", node.settings.cluster.name), PrometheusWriter.formatLabel("version", DDBVersion.text),
         ]
         out.writeGauges("gateway_info", "The gateway's identity; always 1.", [(labels.joined(separator: ","), 1)])
-        out.writeBooleanGauge("gateway_ready", "Whether the gateway has a master and accepts clients.", node.gatewayProblem == nil)
+        out.writeBooleanGauge("gateway_ready", "Whether the gateway has a master and accepts clients.", problem == nil)
         out.writeGauge("gateway_nodes_reachable", "The addresses at which the gateway hears a node.", node.gateway?.reachableNodeCount)
         out.writeSessionMetrics(meters.map(\.counters), clientCount: clientCount, clientsMax: node.settings.limits.connectionsMax)
         return out.text

@@ -2,6 +2,7 @@ package import AdminService
 package import Authentication
 import ClusterModel
 package import EventLoop
+import LocalDatabase
 import NodeConfig
 package import NodeCore
 package import NodeLogging
@@ -31,6 +32,7 @@ import Telemetry
     private var pendingMessages: [@Sendable (ClientService) -> Void] = []
     private var isPublishScheduled = false
     private var roundRobinIndex = 0
+    private var watchdog: LoopWatchdog = LoopWatchdog()
 
     /// - Parameter facts: returns the node's current state.
     package init(
@@ -61,6 +63,7 @@ import Telemetry
         clientLoops = threads.clientThreads.map { begin($0, $1) }
         httpLoop = begin(threads.httpThread.0, threads.httpThread.1)
         scheduleFactsPoll()
+        scheduleProbe()
     }
 
     private var allLoops: [ClientLoop] { clientLoops + [operatorLoop, httpLoop] }
@@ -122,6 +125,15 @@ import Telemetry
     }
 
     // MARK: Timers, queries and shutdown
+
+    private func scheduleProbe() {
+        loop.after(milliseconds: LoopWatchdog.tickMs) { [weak self] in
+            guard let self else { return }
+            if watchdog.tick() { collectFromAllLoops({ _ in true }, { _ in self.watchdog.probeAnswered() }) }
+            sharedState.isAnyLoopHung.set(watchdog.isAnyLoopHung)
+            scheduleProbe()
+        }
+    }
 
     /// Applies the settings that can change at run time.
     package func reloadSettings() { sharedState.outputBudget.bytesMax = currentFacts().settings.limits.totalOutputBytesMax }
