@@ -101,6 +101,21 @@ extension ClusterTier {
             }
         }
 
+        @Test func `a lost read gets no promise of a rollback if its view may have written to a non-transactional table`() throws {
+            let function = "CREATE FUNCTION f() RETURNS INT DETERMINISTIC BEGIN INSERT INTO plain VALUES (1); RETURN SLEEP(60); END"
+            try Cluster.runWithGateway(Self.schema + [function, "CREATE VIEW writing AS SELECT f()"]) { cluster, session in
+                let clients = try [(1927, "SELECT * FROM writing"), (1213, "SELECT SLEEP(60) FROM k")].map { (number: UInt32, sql: String) in
+                    // The transaction is too large for a replay.
+                    nonisolated(unsafe) let driver = try session("BEGIN", "INSERT INTO t VALUES ()", "DO '\(String(repeating: "x", count: 1 << 20))'")
+                    return Background { try driver.refused(number, sql) }
+                }
+                let sleeping = "SELECT COUNT(*) FROM information_schema.PROCESSLIST WHERE STATE = 'User sleep'"
+                try waitUntil("both sleep") { try cluster.master.root(sleeping) == "2" }
+                try cluster.replaceMaster()
+                for client in clients { _ = try client.value() }
+            }
+        }
+
         private final class Tally: Sendable {
             let isOver = Atomic(false)
             let killCount = Atomic(0)

@@ -155,7 +155,9 @@ package struct ReplayMachine {
                 return nil
             }
             lostAtMs = lostAtMs ?? nowMs
-            if hasExecuted, state.stateLoss?.mayHaveRun != false, let statement { lastingWrites.add(statement, state, mode: lexicalMode) }
+            // A lost read counts as not run, although a view may have written.
+            let mayHaveRun: Bool = state.stateLoss?.mayHaveRun != false || state.forwarding.mayHaveRunLostStatement
+            if hasExecuted, mayHaveRun, let statement { lastingWrites.add(statement, state, mode: lexicalMode) }
             guard isRecording, !reply.hasReachedClient else { return giveUp(error) }
             // A transaction that has not written has nothing to commit.
             let commitsNothing: Bool = record?.mayHaveWritten == false && statement?.onlyCommits(mode: lexicalMode) == true
