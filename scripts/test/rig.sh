@@ -23,8 +23,9 @@ The short form:
   frameworks     Django, SQLAlchemy and rsyslog through 30 kills, 10 switchovers and a minute without a master; without --long: 3, 1 and 20 s
   percona        the manual's commands for pt-online-schema-change, also through a power failure of the master
   incidents      ddbnode top names five causes of slowness after a failover
+  hangs          a node or a gateway reports a hung event loop, and the watchdog restarts it
   firewall       join and doctor find a node port that is closed in one direction
-  operations     the package's files, its upgrade and removal, the watchdog, backups, rotations, a new machine and a second site
+  operations     the package's files, its upgrade and removal, backups, rotations, a new machine and a second site
   upgrade        a rolling upgrade from the latest release, and a restore of the archive that both have written
   keepalived     the manual's example moves a virtual IP
   distance       a slave without a vote, 40 ms away, delays no commit and causes no election for \$MINUTES (default: 1)
@@ -48,7 +49,7 @@ TEXT
 misused() { printf 'rig.sh: %s\n\n' "$1" >&2; usage >&2; exit 2; }
 
 short=(sandbox logins names mysqltest drivers replay faults restore)
-long=(sandbox logins names mysqltest drivers replay faults applications frameworks percona incidents restore firewall operations upgrade keepalived distance)
+long=(sandbox logins names mysqltest drivers replay faults applications frameworks percona incidents restore hangs firewall operations upgrade keepalived distance)
 form=short suite=bookworm commit='' scenarios=()
 while [ $# -gt 0 ]; do
     case $1 in

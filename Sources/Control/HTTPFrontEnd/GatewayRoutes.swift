@@ -25,7 +25,7 @@ package struct GatewayRoutes {
     }
 
     private var node: NodeFacts { service.environment.node }
-    private var hangProblem: String? { service.environment.sharedState.hangProblem }
+    private var hangProblem: String? { service.environment.sharedState.watchdog.healthProblem }
     private var problem: String? { hangProblem ?? node.gatewayProblem }
     private var clientCount: Int { service.environment.sharedState.slots.clientCount }
 

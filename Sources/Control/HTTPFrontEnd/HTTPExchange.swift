@@ -77,7 +77,7 @@ struct HTTPExchange {
         let lag = request.query["lag"].flatMap { LagLimit($0) }
         if lag == nil, request.query["lag"] != nil { return sendError(.badRequest, "lag is a size or a time, such as 1048576, 16MB, 500ms or 5s") }
         if request.path == "/", request.headers["accept"]?.contains("text/html") ?? false { return connection.sendResponse(dashboardResponse(.ok)) }
-        if let problem = service.environment.sharedState.hangProblem { return sendError(.unavailable, problem) }
+        if let problem = service.environment.sharedState.watchdog.healthProblem { return sendError(.unavailable, problem) }
         respond({ $0.reportFetcher }) { node in
             let hasTags = probe.matches(tags: service.environment.settings.http.tags, query: request.query)
             let status: HTTPStatus =

@@ -203,7 +203,7 @@ import Telemetry
         let masterSearch: String? = node.splitResponder.droppedWitnessProblem ?? node.splitResponder.healthProblem ?? leaderSearch.healthProblem
         let cluster: [String?] = [
             membership.duplicateClusterProblem, node.copyGuard.healthProblem, node.configuration.secretProblem, clients.sharedState.shortageMessage,
-            node.splitClaimant.healthProblem, masterSearch, seriesHandover.healthProblem, clients.sharedState.hangProblem,
+            node.splitClaimant.healthProblem, masterSearch, seriesHandover.healthProblem, clients.sharedState.watchdog.healthProblem,
         ]
         let services: [String?] = [
             node.verifier.differencesMessage, context.certificateProblem, AuditLog.shared.writeFailure, AuditLog.slowQueryLog.writeFailure,

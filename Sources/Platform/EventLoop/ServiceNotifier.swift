@@ -15,11 +15,14 @@ package enum ServiceNotifier {
     package static var isActive: Bool { socketPath != nil }
 
     /// Marks the service as started, feeds its watchdog, and sets the line that `systemctl status` shows.
-    package static func reportAlive(status: String) {
-        send("READY=1\nWATCHDOG=1\nSTATUS=" + status.prefix(300).map { $0.isNewline ? " " : $0 })
-    }
+    package static func reportAlive(status: String) { send("READY=1\nWATCHDOG=1\n" + assignment(status)) }
+
+    /// Only sets that line.
+    package static func report(status: String) { send(assignment(status)) }
 
     package static func reportStopping() { send("STOPPING=1") }
+
+    private static func assignment(_ status: String) -> String { "STATUS=" + status.prefix(300).map { $0.isNewline ? " " : $0 } }
 
     private static func send(_ message: String) { if let socketPath { ddb_notify(socketPath, message) } }
 }

@@ -19,6 +19,7 @@ from . import (
     faults,
     firewall,
     frameworks,
+    hangs,
     incidents,
     keepalived,
     lifetime,
@@ -38,7 +39,7 @@ SCENARIOS: dict[str, Callable[[Rig, bool], str]] = {
     "sandbox": sandbox.run, "logins": oracles.logins, "names": names.run, "mysqltest": oracles.mysqltest, "drivers": oracles.drivers,
     "replay": oracles.replay, "faults": faults.run, "applications": applications.run, "percona": percona.run, "restore": restore.run,
     "firewall": firewall.run, "operations": operations.run, "upgrade": upgrade.run, "keepalived": keepalived.run, "distance": distance.run,
-    "frameworks": frameworks.run, "sizes": sizes.run, "soak": soak.run, "lifetime": lifetime.run, "incidents": incidents.run}
+    "frameworks": frameworks.run, "sizes": sizes.run, "soak": soak.run, "lifetime": lifetime.run, "incidents": incidents.run, "hangs": hangs.run}
 
 
 @exit_on_failure("rig")

@@ -1,4 +1,4 @@
-"""An operator's work with the package: its files, an upgrade, the watchdog, backups, rotations, a new machine, a second site and its removal."""
+"""An operator's work with the package: its files, an upgrade, backups, rotations, a new machine, a second site and its removal."""
 
 import contextlib
 import threading
@@ -86,16 +86,6 @@ def check_rolling_restart(rig: Rig) -> None:
     require(first.shell(PROGRAM).strip() == "/usr/bin/ddbnode", "the old program still runs")
 
 
-def check_watchdog(rig: Rig) -> None:
-    machine = rig.services[2].machine
-    machine.write("/run/systemd/system/ddbnode.service.d/test.conf", "[Service]\nWatchdogSec=8\n")
-    machine.shell("systemctl daemon-reload; systemctl restart ddbnode")
-    rig.wait_until_well()
-    machine.run("systemctl", "kill", "--kill-who=main", "--signal=STOP", "ddbnode")
-    wait("the watchdog ends the node", lambda: "Watchdog timeout" in machine.log("ddbnode").read_text(), 60)
-    rig.wait_until_well()
-
-
 def change_settings(rig: Rig) -> None:
     machines = first, second, third = [service.machine for service in rig.services]
     enable, pool = "ddbnode backup enable --repository", "ddbnode config set database.options.innodb_buffer_pool_size"
@@ -154,7 +144,7 @@ def check_removal(rig: Rig) -> None:
 def run(rig: Rig, _: bool) -> str:
     rig.destroy_cluster()
     rig.create_cluster()
-    for check in (check_installation, check_gateway, check_rolling_restart, check_watchdog):
+    for check in (check_installation, check_gateway, check_rolling_restart):
         check(rig)
     with writing(rig):
         change_settings(rig)

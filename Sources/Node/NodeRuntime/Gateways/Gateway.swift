@@ -94,7 +94,7 @@ import TextFrontEnd
     /// Besides a reason not to send clients here, this can be a problem that another gateway would have too.
     private var servingProblem: String? {
         let trouble: String? = master.flatMap { descriptions[$0]?.standing?.trouble }
-        return facts.gatewayProblem ?? clients.sharedState.hangProblem ?? clients.sharedState.shortageMessage
+        return facts.gatewayProblem ?? clients.sharedState.watchdog.healthProblem ?? clients.sharedState.shortageMessage
             ?? trouble.map { "The master is in the state \($0), so statements may wait or fail: run ddbnode status on a node." }
     }
 

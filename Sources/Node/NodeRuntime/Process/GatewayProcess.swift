@@ -109,9 +109,7 @@ import TextFrontEnd
     }
 
     private func reportAlive() {
-        if ServiceNotifier.isActive, gateway.clients.sharedState.hangProblem == nil {
-            ServiceNotifier.reportAlive(status: "gateway: \(gateway.healthProblem ?? "All is well.")")
-        }
+        gateway.clients.sharedState.watchdog.reportAlive(status: "gateway: \(gateway.healthProblem ?? "All is well.")")
         loop.after(milliseconds: 1000) { [self] in if !gateway.own.isDraining { reportAlive() } }
     }
 

@@ -235,9 +235,7 @@ package func runNode(
     /// The timer runs on the main loop, so systemd's watchdog ends a node if that loop or another one hangs.
     private func tick() {
         guard !node.context.isStopping || isRestarting else { return }
-        if ServiceNotifier.isActive, node.clients.sharedState.hangProblem == nil {
-            ServiceNotifier.reportAlive(status: "\(node.roles.reportedRole.rawValue): \(node.reporter.health.text)")
-        }
+        node.clients.sharedState.watchdog.reportAlive(status: "\(node.roles.reportedRole.rawValue): \(node.reporter.health.text)")
         // The peer through which this node meant to join may be gone. A restart asks all peers again.
         if !node.context.settings.peers.isEmpty, node.context.directory.state.id == nil, node.context.database.isUp, !isRestarting {
             unadmittedTicks += 1

@@ -26,7 +26,7 @@ package import SystemIO
 
 /// An event loop that serves clients, and its thread. Its state is not Sendable, so the compiler confines it to that thread.
 package actor ClientLoop {
-    private nonisolated let executor: LoopExecutor
+    nonisolated let executor: LoopExecutor
     package nonisolated var unownedExecutor: UnownedSerialExecutor { executor.asUnownedSerialExecutor() }
     package private(set) var service: ClientService?
     nonisolated let meter = LoopMeter()

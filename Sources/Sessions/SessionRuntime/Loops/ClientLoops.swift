@@ -2,7 +2,6 @@ package import AdminService
 package import Authentication
 import ClusterModel
 package import EventLoop
-import LocalDatabase
 import NodeConfig
 package import NodeCore
 package import NodeLogging
@@ -32,7 +31,6 @@ import Telemetry
     private var pendingMessages: [@Sendable (ClientService) -> Void] = []
     private var isPublishScheduled = false
     private var roundRobinIndex = 0
-    private var watchdog: LoopWatchdog = LoopWatchdog()
 
     /// - Parameter facts: returns the node's current state.
     package init(
@@ -63,13 +61,14 @@ import Telemetry
         clientLoops = threads.clientThreads.map { begin($0, $1) }
         httpLoop = begin(threads.httpThread.0, threads.httpThread.1)
         scheduleFactsPoll()
-        scheduleProbe()
+        sharedState.watchdog.watch(Dictionary(uniqueKeysWithValues: namedLoops.map { ($0.name, $0.loop.executor) }), log: log)
     }
 
     private var allLoops: [ClientLoop] { clientLoops + [operatorLoop, httpLoop] }
-    package var meters: [(name: String, meter: LoopMeter)] {
-        [("node", operatorLoop.meter), ("http", httpLoop.meter)] + clientLoops.enumerated().map { ("clients-\($0 + 1)", $1.meter) }
+    private var namedLoops: [(name: String, loop: ClientLoop)] {
+        [("node", operatorLoop), ("http", httpLoop)] + clientLoops.enumerated().map { ("clients-\($0 + 1)", $1) }
     }
+    package var meters: [(name: String, meter: LoopMeter)] { namedLoops.map { ($0.name, $0.loop.meter) } }
     package var clientLoopCount: Int { clientLoops.count }
 
     // MARK: Connections
@@ -125,15 +124,6 @@ import Telemetry
     }
 
     // MARK: Timers, queries and shutdown
-
-    private func scheduleProbe() {
-        loop.after(milliseconds: LoopWatchdog.tickMs) { [weak self] in
-            guard let self else { return }
-            if watchdog.tick() { collectFromAllLoops({ _ in true }, { _ in self.watchdog.probeAnswered() }) }
-            sharedState.isAnyLoopHung.set(watchdog.isAnyLoopHung)
-            scheduleProbe()
-        }
-    }
 
     /// Applies the settings that can change at run time.
     package func reloadSettings() { sharedState.outputBudget.bytesMax = currentFacts().settings.limits.totalOutputBytesMax }

@@ -23,7 +23,7 @@ package final class SharedClientState: Sendable {
     let writeGate: WriteGate
     let pendingDDL: PendingDDL?
     let mayHaveTemporaryIndex: SharedFlag, hasRecentReaders: SharedFlag
-    let isAnyLoopHung: SharedFlag = SharedFlag()
+    package let watchdog: LoopWatchdog = LoopWatchdog()
     private let admittedGateways: Mutex<[String: AdmittedGateway]> = Mutex([:])
     package let slots: ClientSlots
     /// The total size in bytes of clients' incomplete, queued and running requests.
@@ -68,10 +68,6 @@ package final class SharedClientState: Sendable {
 
     /// Call this when a gateway first learns that it may open sessions here.
     package func gatewayArrived() { insertDelay.gatewayArrived(nowMs: EventLoop.nowMs()) }
-
-    package var hangProblem: String? {
-        isAnyLoopHung.isSet ? "A thread that serves clients hangs. Kill this process and start it again, unless its supervisor does so." : nil
-    }
 
     func admission(of instance: String) -> AdmittedGateway? { admittedGateways.withLock { $0[instance] } }
 

@@ -1,18 +1,24 @@
+import ComponentHarness
+import Dispatch
+import EventLoop
+import Logging
+import NodeLogging
 import Testing
 
 @testable import SessionRuntime
 
 struct LoopWatchdogTests {
-    @Test func `a loop counts as hung after ten ticks without an answer, and gets no further probe until it answers`() {
-        var watchdog = LoopWatchdog()
+    @Test(arguments: ["first", "second"]) func `a blocked loop is named until it runs again, each time`(name: String) async throws {
+        let loops = ["first": LoopExecutor("first"), "second": LoopExecutor("second")]
+        let watchdog = LoopWatchdog(tickMs: 20)
+        watchdog.watch(loops, log: NodeLog(level: .critical, json: false))
+        #expect(watchdog.healthProblem == nil)
         for _ in 0..<2 {
-            for tick in 0...12 {
-                let sendsProbe = watchdog.tick()
-                #expect(sendsProbe == (tick == 0))
-                #expect(watchdog.isAnyLoopHung == (tick >= 10))
-            }
-            watchdog.probeAnswered()
-            #expect(!watchdog.isAnyLoopHung)
+            let release = DispatchSemaphore(value: 0)
+            loops[name]?.post { release.wait() }
+            try await until("the hang is reported") { watchdog.healthProblem?.hasPrefix("The event loop \(name) hangs.") == true }
+            release.signal()
+            try await until("the report ends") { watchdog.healthProblem == nil }
         }
     }
 }
