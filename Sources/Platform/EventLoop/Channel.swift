@@ -53,6 +53,9 @@ package final class Channel: DescriptorWatcher, IterationEndWork {
     /// The time on the loop's clock since which the peer has accepted no pending output. Nil if no output is pending.
     package private(set) var outputStalledSinceMs: Int?
 
+    /// While this is above 0, output stays in the buffer.
+    package var outputHoldCount: Int = 0 { didSet { if outputHoldCount == 0, isOpen, unsentBytes > 0 { scheduleFlush() } } }
+
     /// Takes ownership of the descriptor, which must be a connected stream socket. It may be in blocking mode, as libmariadb's are.
     package init(_ loop: EventLoop, _ descriptor: Int32) {
         self.loop = loop
@@ -196,10 +199,14 @@ package final class Channel: DescriptorWatcher, IterationEndWork {
 
     package func loopIterationEnded() {
         isFlushScheduled = false
-        if isOpen, !watchedEvents.contains(.writable) { flush() }
+        flushNow()
     }
 
+    /// Sends as much as the kernel accepts, without waiting for the end of the loop iteration.
+    package func flushNow() { if isOpen, !watchedEvents.contains(.writable) { flush() } }
+
     private func flush() {
+        guard outputHoldCount == 0 else { return setInterest(.writable, false) }
         let before = totalBytesSent
         guard encryptPendingPlaintext() else { return }
         while sentOffset < outputBuffer.count {

@@ -174,7 +174,7 @@ package final class ClientService {
     func perform(_ kill: SessionKill) -> SessionKill.Outcome {
         guard let session = sessions.values.first(where: { $0.connectionID == kill.targetConnectionID }) else { return .unknown }
         if let user = kill.restrictedToUser, session.identity.account?.user.utf8.elementsEqual(user.utf8) != true { return .foreign }
-        if kill.killsQueryOnly { session.interrupt() } else { session.close() }
+        if kill.killsQueryOnly { session.interrupt() } else { session.kill() }
         return .done
     }
 

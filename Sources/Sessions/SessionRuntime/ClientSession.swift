@@ -406,6 +406,12 @@ package final class ClientSession: IterationEndWork {
 
     func close() { client?.close() }
 
+    /// Ends the session together with its running statement. `close` alone would let a write run to its end.
+    func kill() {
+        statementDriver.killBeforeClosing()
+        close()
+    }
+
     // MARK: Events from the node
 
     func masterChanged() {

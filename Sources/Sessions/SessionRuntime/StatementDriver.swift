@@ -365,6 +365,13 @@ final class StatementDriver {
         if actions.isEmpty { send(.error(.interrupted)) } else { perform(actions) }
     }
 
+    /// Unlike `interrupt`, this answers no request, so that no further one begins.
+    func killBeforeClosing() {
+        leaveDirectPath()
+        localExecutor.connection.lease?.interrupt()
+        forwardingExecutor?.killBeforeClosing()
+    }
+
     /// Restarts the idle timeouts of the connections that hold the session's state. Call this only between statements.
     func keepAlive() {
         localExecutor.connection.keepAlive()

@@ -45,6 +45,77 @@ extension ClusterTier {
             }
         }
 
+        @Test func `the KILL of a session stops its write, through the master, a slave and a gateway`() throws {
+            try run { cluster in
+                let killer = try Driver(cluster.master, database: "d")
+                try killer.run("CREATE PROCEDURE adds() INSERT INTO t SELECT 2 + SLEEP(60) FROM DUAL WHERE 'doomed' <> ''")
+                let insert = "INSERT INTO t SELECT 2 + SLEEP(60) FROM DUAL WHERE 'doomed' <> ''"
+                let requests = [
+                    [insert], ["CALL adds()"], ["BEGIN", "INSERT INTO t VALUES (3)", insert], ["DO 1; \(insert); INSERT INTO t VALUES (4)"],
+                ]
+                try Machines.run { machines in
+                    let port = Ports.next()
+                    try machines.startGateway(port: port, through: cluster.master)
+                    for socket in [cluster.master.driverSocket, cluster.slave(1).driverSocket, nil] {
+                        for statements in requests {
+                            nonisolated(unsafe) let victim = try Driver(socket: socket, port: port, database: "d", flags: Driver.multiStatements)
+                            let id = victim.threadID
+                            let write = Background { (try? statements.map { try victim.run($0) }) == nil }
+                            try waitUntil("\(statements) runs") { try runner(of: "doomed", on: [cluster.master]) != nil }
+                            try killer.run("KILL \(id)")
+                            #expect(try write.value())
+                            try waitUntil("\(statements) ends", within: 10) { try runner(of: "doomed", on: [cluster.master]) == nil }
+                            #expect(try killer.run("SELECT v FROM t FOR UPDATE") == ["1"])
+                        }
+                    }
+                }
+            }
+        }
+
+        @Test func `a KILL stops a statement that the database has not read completely`() throws {
+            try run { cluster in
+                let master = cluster.master
+                let killer = try Driver(master)
+                nonisolated(unsafe) let victim = try Driver(master)
+                let id = victim.threadID
+                try Driver(master).run("DELETE FROM d.t WHERE v = 0")
+                try waitUntil("a driver's connection is free") { try master.status("pool.in_use") == "0" }
+                master.signalDatabase(SIGSTOP)
+                defer { master.signalDatabase(SIGCONT) }
+                let text = String(repeating: "x", count: 4 << 20)
+                let insert = Background { try victim.refused(1317, "INSERT INTO d.t SELECT LENGTH('\(text)') + SLEEP(60)") }
+                try waitUntil("it is being sent") { try master.status("pool.in_use") == "1" }
+                try killer.run("KILL QUERY \(id)")
+                master.signalDatabase(SIGCONT)
+                _ = try insert.value(within: 20)
+                #expect(try victim.run("SELECT v, SLEEP(0.5) FROM d.t") == ["1|0"])
+            }
+        }
+
+        @Test func `a KILL QUERY that reaches the database late hits no later statement`() throws {
+            try run { cluster in
+                let master = cluster.master
+                let killer = try Driver(master)
+                nonisolated(unsafe) let victim = try Driver(master)
+                let id = victim.threadID
+                // In the first round, the KILL also waits for the login of the node's own connection.
+                for round in 1...5 {
+                    try Driver(master).run("DELETE FROM d.t WHERE v = 0")
+                    try waitUntil("a driver's connection is free") { try master.status("pool.in_use") == "0" }
+                    master.signalDatabase(SIGSTOP)
+                    defer { master.signalDatabase(SIGCONT) }
+                    let next = Background {
+                        _ = try? victim.run("DO \(round)")
+                        return try victim.run("SELECT SLEEP(0.3)")
+                    }
+                    try waitUntil("the first statement is sent") { try master.status("pool.in_use") == "1" }
+                    try killer.run("KILL QUERY \(id)")
+                    master.signalDatabase(SIGCONT)
+                    #expect(try next.value() == ["0"])
+                }
+            }
+        }
+
         @Test func `a commit that waits for other nodes is seen by nobody though its client goes, or somebody ends it`() throws {
             try run { cluster in
                 for slave in cluster.slaves { try slave.hold() }

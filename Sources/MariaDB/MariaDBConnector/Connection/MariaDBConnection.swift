@@ -161,6 +161,16 @@ package final class MariaDBConnection: ChannelHandler {
 
     /// `onSendBufferDrained` is called when there is room again.
     package var isSendBufferFull: Bool { channel.isOutputFull }
+    package var hasUnsentBytes: Bool { channel.unsentBytes > 0 }
+
+    /// Sends nothing more until the returned function is called, or the time is over.
+    package func holdRequests(millisecondsMax: Int) -> () -> Void {
+        channel.outputHoldCount += 1
+        var heldChannel: Channel? = channel
+        let release: () -> Void = { heldChannel.take()?.outputHoldCount -= 1 }
+        loop.after(milliseconds: millisecondsMax, release)
+        return release
+    }
 
     // MARK: Replies
 

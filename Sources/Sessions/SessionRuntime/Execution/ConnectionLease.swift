@@ -13,6 +13,8 @@ final class ConnectionLease {
     static let commitWaitStates: Set<String> = ["Waiting for semi-sync ACK from slave", "Commit", "Waiting for prior transaction to commit"]
     /// The number of times that a waiting commit is checked within `replication.ackTimeoutMs`.
     private static let checksPerAckTimeout = 4
+    private static let killRepeatMs: Int = 200
+    private static let killWaitMsMax: Int = 5000
 
     let connection: MariaDBConnection
     private(set) var isActive = true
@@ -22,7 +24,7 @@ final class ConnectionLease {
     var variablesBefore: [String: String] = [:]
     var sqlModeBefore: String?
     /// Whether a kill has arrived. It may have found the connection idle, because the statement still waited for a check.
-    var wasInterrupted: Bool = false
+    private(set) var wasInterrupted: Bool = false
     /// The record of the statement that was sent, if it may be DDL.
     var pendingDDL: PendingDDL.Entry? { didSet { pendingDDL?.isInFlight = true } }
     /// Set while `DDLAttempts` may kill the statement and repeat it.
@@ -50,6 +52,26 @@ final class ConnectionLease {
     func cancellation(of statement: LocalStatement) -> ReplyError? {
         if wasInterrupted, statement.classification.transactionVerb == nil { return .interrupted }
         return statement.pendingDDL?.isExpired == true ? ReplyError(.notReady, "this was not run, because the database has restarted") : nil
+    }
+
+    /// Kills the statement, unless its commit already waits for the quorum.
+    func interrupt() {
+        wasInterrupted = true
+        sendKill(to: replyStream, mayOvertake: true)
+    }
+
+    /// A KILL names the connection, and hits whatever that runs when it arrives. The next request, which may be another session's, therefore
+    /// waits for it. The server ignores a KILL that arrives before it has read the whole statement, so such a KILL is repeated.
+    private func sendKill(to stream: ReplyStream?, mayOvertake: Bool) {
+        let isSending: Bool = connection.hasUnsentBytes
+        let release: () -> Void = connection.holdRequests(millisecondsMax: Self.killWaitMsMax)
+        environment.administratorConnection.query("KILL SOFT QUERY \(connection.connectionID)") { [self] _ in
+            release()
+            guard let stream, mayOvertake || isSending else { return }
+            environment.loop.after(milliseconds: Self.killRepeatMs) { [self] in
+                if connection.isOpen, !stream.isFinished { sendKill(to: stream, mayOvertake: isSending) }
+            }
+        }
     }
 
     func end() {

@@ -19,6 +19,8 @@ final class ReplyStream: ResultSink {
     let isReadQuery: Bool
     private(set) var beganNs = EventLoop.nowNanoseconds()
     private(set) var hasSentToClient = false
+    /// Whether the database has ended the statement.
+    private(set) var isFinished: Bool = false
     /// The last insert ID that a result reported, or 0.
     private(set) var insertID: UInt64 = 0
     /// The GTID of the last commit that a result reported.
@@ -112,11 +114,16 @@ final class ReplyStream: ResultSink {
         gtid = end.position?.gtid ?? gtid
         changedSession = changedSession || end.hasSessionChanged
         if isInResultSet { pendingResultEnd = end }
-        guard end.hasMoreResults else { return onFinish(self, .success(end)) }
+        guard end.hasMoreResults else { return finish(.success(end)) }
         if !isInResultSet || !mergesCallStatus { send(end, more: true) }
     }
 
-    func failed(_ error: DatabaseError) { onFinish(self, .failure(error)) }
+    func failed(_ error: DatabaseError) { finish(.failure(error)) }
+
+    private func finish(_ end: End) {
+        isFinished = true
+        onFinish(self, end)
+    }
 
     func sendFinalEnd(_ end: ResultEnd) {
         var end = end

@@ -306,8 +306,7 @@ final class SessionConnection {
     /// Kills the running statement, or ends its wait for a pool connection. Returns false if there is neither.
     func interrupt() -> Bool {
         if let lease {
-            lease.wasInterrupted = true
-            environment.administratorConnection.query("KILL SOFT QUERY \(lease.connection.connectionID)") { _ in }
+            lease.interrupt()
             return true
         }
         guard let poolTicket else { return false }

@@ -71,6 +71,14 @@ final class ForwardedConnection: ChannelHandler, FileReceiver {
         channel.close()
     }
 
+    /// Kills the request in flight. Nothing waits for the network, because the master does not run a request that it has only in part.
+    func interruptAndClose() {
+        owner = nil
+        if level != nil { send(.interruption) }
+        channel.flushNow()
+        channel.close()
+    }
+
     func received(_ bytes: UnsafeRawBufferPointer) {
         var rest: UnsafeRawBufferPointer = consumeGreeting(bytes)
         if packetReader.isEmpty {

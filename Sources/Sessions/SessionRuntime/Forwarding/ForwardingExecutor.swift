@@ -78,6 +78,8 @@ final class ForwardingExecutor: StatementExecutor, ForwardedConnectionOwner {
         return onOutcome != nil
     }
 
+    func killBeforeClosing() { if onOutcome != nil { connection.take()?.interruptAndClose() } }
+
     func keepAlive() { if onOutcome == nil, scope.state.forwarding.masterLevel >= .fencedRecovery { connection?.send(.keepAlive) } }
 
     func resumeReply() { connection?.resumeReading() }
