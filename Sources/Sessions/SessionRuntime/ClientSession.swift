@@ -47,6 +47,7 @@ package final class ClientSession: IterationEndWork {
     /// It is false only while the front end is known to hold no further request.
     private var mayHaveMoreRequests: Bool = true
     private var waitTimeoutTimer: TimerID?
+    private var isKilled: Bool = false
     private var variableCarrier: UserVariableCarrier?
 
     init(_ environment: SessionEnvironment, _ client: any FrontEnd, _ replies: any ReplySink, onEnd: @escaping (UInt64) -> Void) {
@@ -128,6 +129,7 @@ package final class ClientSession: IterationEndWork {
         guard client.take() != nil else { return }
         statementDriver.leaveDirectPath()
         scope.replies.statementEnded(scope, isAnswered: false)
+        if isKilled { statementDriver.killBeforeClosing() }
         statementDriver.close()
         if readsBinlog { environment.sharedState.replicas.unregister(identity.clientNumber) }
         if isVerifying { environment.admin.cancel(for: identity) }
@@ -217,6 +219,7 @@ package final class ClientSession: IterationEndWork {
     package func accept(_ request: ForwardedRequest?) -> ClientRequest? {
         if case .filePart(let part)? = request { received(file: part) }
         if case .interruption? = request { interrupt() }
+        if case .kill? = request { isKilled = true }
         if case .keepAlive? = request, isIdle { statementDriver.keepAlive() }
         if case .authResponse(let response)? = request { gatewayHandshake?.responseReceived(response, sequence: 0) }
         return ClientRequest(request)
@@ -408,7 +411,7 @@ package final class ClientSession: IterationEndWork {
 
     /// Ends the session together with its running statement. `close` alone would let a write run to its end.
     func kill() {
-        statementDriver.killBeforeClosing()
+        isKilled = true
         close()
     }
 

@@ -365,10 +365,9 @@ final class StatementDriver {
         if actions.isEmpty { send(.error(.interrupted)) } else { perform(actions) }
     }
 
-    /// Unlike `interrupt`, this answers no request, so that no further one begins.
+    /// Stops a running write, which `close` would leave to finish.
     func killBeforeClosing() {
-        leaveDirectPath()
-        localExecutor.connection.lease?.interrupt()
+        localExecutor.connection.lease?.killConnection()
         forwardingExecutor?.killBeforeClosing()
     }
 

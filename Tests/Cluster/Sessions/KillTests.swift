@@ -48,11 +48,11 @@ extension ClusterTier {
         @Test func `the KILL of a session stops its write, through the master, a slave and a gateway`() throws {
             try run { cluster in
                 let killer = try Driver(cluster.master, database: "d")
-                try killer.run("CREATE PROCEDURE adds() INSERT INTO t SELECT 2 + SLEEP(60) FROM DUAL WHERE 'doomed' <> ''")
                 let insert = "INSERT INTO t SELECT 2 + SLEEP(60) FROM DUAL WHERE 'doomed' <> ''"
-                let requests = [
-                    [insert], ["CALL adds()"], ["BEGIN", "INSERT INTO t VALUES (3)", insert], ["DO 1; \(insert); INSERT INTO t VALUES (4)"],
-                ]
+                // A handler and DO absorb the interruption of a statement.
+                let (pause, next) = ("DO SLEEP(60), 'doomed'", "INSERT INTO t VALUES (4)")
+                try killer.run("CREATE PROCEDURE adds() BEGIN DECLARE CONTINUE HANDLER FOR SQLEXCEPTION DO 0; \(insert); \(next); END")
+                let requests = [[insert], ["CALL adds()"], ["BEGIN", "INSERT INTO t VALUES (3)", insert], ["\(pause); \(next)"]]
                 try Machines.run { machines in
                     let port = Ports.next()
                     try machines.startGateway(port: port, through: cluster.master)
@@ -89,6 +89,26 @@ extension ClusterTier {
                 master.signalDatabase(SIGCONT)
                 _ = try insert.value(within: 20)
                 #expect(try victim.run("SELECT v, SLEEP(0.5) FROM d.t") == ["1|0"])
+            }
+        }
+
+        @Test func `the KILL of a session does not show its commit before other nodes have it`() throws {
+            try run { cluster in
+                let killer = try Driver(cluster.master)
+                nonisolated(unsafe) let victim = try Driver(cluster.master)
+                let id = victim.threadID
+                for slave in cluster.slaves { try slave.hold() }
+                defer { for slave in cluster.slaves { slave.signal(SIGCONT) } }
+                let threads = { try cluster.master.root("SELECT command, state FROM information_schema.processlist WHERE info LIKE 'INSERT%'") }
+                let insert = Background { (try? victim.run("INSERT INTO d.t VALUES (2)")) == nil }
+                try waitUntil("it waits") { try threads().contains("semi-sync") }
+                try killer.run("KILL \(id)")
+                #expect(try insert.value())
+                try waitUntil("it is to end") { try threads().contains("Killed") }
+                #expect(try cluster.master.root("SELECT COUNT(*) FROM d.t").contains("1"))
+                for slave in cluster.slaves { slave.signal(SIGCONT) }
+                try waitUntil("the others have it") { try killer.run("SELECT COUNT(*) FROM d.t") == ["2"] }
+                try cluster.requireSameEverywhere()
             }
         }
 

@@ -37,11 +37,13 @@ package enum ForwardedRequest: Equatable, Sendable {
     case beginSession
     /// The client has sent a ping, so its session is not idle. This has no reply.
     case keepAlive
+    /// The session was killed, so the end of the connection, which follows, also stops a running write. This has no reply.
+    case kill
 
     enum Kind: UInt8 {
         case preparation = 1, execution, fetch, closeCursor, fieldList, loginOptions, login, filePart, interruption, commitID, identity, runOptions
         case query, transactionID, consistency, outcome, relayedLogin, authResponse, database, checkNames, endSession, beginSession
-        case keepAlive
+        case keepAlive, kill
     }
 
     /// Whether a frame that begins with this byte is a statement, which may be answered with an error instead of being read.
@@ -75,6 +77,7 @@ package enum ForwardedRequest: Equatable, Sendable {
         case .endSession: .endSession
         case .beginSession: .beginSession
         case .keepAlive: .keepAlive
+        case .kill: .kill
         case .database: .database([UInt8](reader.unreadBytes))
         case .checkNames: .checkNames(Set(reader.unreadBytes.split(separator: 0).map { String(decoding: $0, as: UTF8.self) }))
         case .commitID: TransactionID(reader.remainingText).map { .commitID($0) }
@@ -156,6 +159,7 @@ package enum ForwardedRequest: Equatable, Sendable {
         case .endSession: begin(.endSession)
         case .beginSession: begin(.beginSession)
         case .keepAlive: begin(.keepAlive)
+        case .kill: begin(.kill)
         }
     }
 

@@ -13,7 +13,7 @@ final class ConnectionLease {
     static let commitWaitStates: Set<String> = ["Waiting for semi-sync ACK from slave", "Commit", "Waiting for prior transaction to commit"]
     /// The number of times that a waiting commit is checked within `replication.ackTimeoutMs`.
     private static let checksPerAckTimeout = 4
-    private static let killRepeatMs: Int = 200
+    private static let killRepeatMs: Int = 100
     private static let killWaitMsMax: Int = 5000
 
     let connection: MariaDBConnection
@@ -57,8 +57,12 @@ final class ConnectionLease {
     /// Kills the statement, unless its commit already waits for the quorum.
     func interrupt() {
         wasInterrupted = true
-        sendKill(to: replyStream, mayOvertake: true)
+        let ageMs: Int? = replyStream.map { Int((EventLoop.nowNanoseconds() - $0.beganNs) / 1_000_000) }
+        sendKill(to: replyStream, mayOvertake: ageMs ?? .max < Self.killRepeatMs)
     }
+
+    /// A routine's handler or `DO SLEEP()` absorbs an interruption, but not this. It is SOFT, so a commit keeps waiting for the quorum.
+    func killConnection() { environment.administratorConnection.query("KILL SOFT \(connection.connectionID)") { _ in } }
 
     /// A KILL names the connection, and hits whatever that runs when it arrives. The next request, which may be another session's, therefore
     /// waits for it. The server ignores a KILL that arrives before it has read the whole statement, so such a KILL is repeated.

@@ -72,9 +72,9 @@ final class ForwardedConnection: ChannelHandler, FileReceiver {
     }
 
     /// Kills the request in flight. Nothing waits for the network, because the master does not run a request that it has only in part.
-    func interruptAndClose() {
+    func killAndClose() {
         owner = nil
-        if level != nil { send(.interruption) }
+        if let level { send(level >= .fencedRecovery ? .kill : .interruption) }
         channel.flushNow()
         channel.close()
     }

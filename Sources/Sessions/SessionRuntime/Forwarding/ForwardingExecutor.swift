@@ -78,7 +78,7 @@ final class ForwardingExecutor: StatementExecutor, ForwardedConnectionOwner {
         return onOutcome != nil
     }
 
-    func killBeforeClosing() { if onOutcome != nil { connection.take()?.interruptAndClose() } }
+    func killBeforeClosing() { if onOutcome != nil { connection.take()?.killAndClose() } }
 
     func keepAlive() { if onOutcome == nil, scope.state.forwarding.masterLevel >= .fencedRecovery { connection?.send(.keepAlive) } }
 

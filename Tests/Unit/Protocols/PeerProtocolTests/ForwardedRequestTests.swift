@@ -24,7 +24,7 @@ import Testing
             .loginOptions(LoginOptions(countsFoundRows: true, sendsFiles: true, collation: "latin1_bin"), isDriver: true), .login([1, 2]),
             .identity(identity), .consistency(.linearizable), .transactionID(id), .commitID(automaticID), .outcome(id), .closeCursor(7),
             .runOptions(options), .runOptions(RunOptions(outcomeID: automaticID)), .filePart([]), .interruption, .checkNames(["a", "b c"]),
-            .statement(Array(repeating: 0x20, count: Packet.payloadBytesMax - 1), .text),
+            .statement(Array(repeating: 0x20, count: Packet.payloadBytesMax - 1), .text), .kill,
         ]
     }
 
