@@ -15,7 +15,6 @@ from ScriptHarness.rig import Rig
 DROP_IN = "/run/systemd/system/ddbnode.service.d/watchdog.conf"
 # A hang is reported after 10 s, which must come first.
 WATCHDOG_SECONDS = 16
-NODE_HTTP_PORT, GATEWAY_HTTP_PORT = 7201, 3506
 # The event loops are created in this order, and the one for HTTP comes last.
 MAIN_LOOP, CLIENT_LOOP = 0, 1
 PTRACE_DETACH, PTRACE_SEIZE, PTRACE_INTERRUPT, WAIT_ALL = 17, 0x4206, 0x4207, 0x40000000
@@ -61,8 +60,8 @@ def stop_loop(process: Path, index: int) -> int:
     return wait("an event loop is stopped", attempt, 30, 0.01)
 
 
-def probe(machine: Machine, port: int, path: str) -> int:
-    with entered(machine.name), contextlib.closing(http.client.HTTPConnection("127.0.0.1", port, timeout=20)) as connection:
+def probe(machine: Machine, address: str, path: str) -> int:
+    with entered(machine.name), contextlib.closing(http.client.HTTPConnection(address, timeout=20)) as connection:
         connection.request("GET", path)
         return connection.getresponse().status
 
@@ -80,15 +79,15 @@ def restarted_by_watchdog(machine: Machine) -> Iterator[None]:
     wait(f"the service of {machine.name} is well again", lambda: machine.run("ddbnode", "status"))
 
 
-def check_loop(machine: Machine, port: int, index: int, name: str) -> None:
+def check_loop(machine: Machine, address: str, index: int, name: str) -> None:
     paths = ("/health", "/readiness", "/liveness")
-    wait(f"{machine.name} passes its probes", lambda: all(probe(machine, port, path) == 200 for path in paths))
+    wait(f"{machine.name} passes its probes", lambda: all(probe(machine, address, path) == 200 for path in paths))
     with restarted_by_watchdog(machine):
         thread = stop_loop(main_process(machine), index)
         try:
             wait(f"systemctl names the loop {name} of {machine.name}", lambda: f"The event loop {name}" in status_line(machine), 30)
             for path in paths:
-                require(probe(machine, port, path) == 503, f"{path} of {machine.name} passes while the loop {name} hangs")
+                require(probe(machine, address, path) == 503, f"{path} of {machine.name} passes while the loop {name} hangs")
         finally:
             # A process ends only when the tracer has collected its stopped thread.
             wait("the stopped thread ends", lambda: os.waitpid(thread, WAIT_ALL | os.WNOHANG)[0], 60)
@@ -101,8 +100,8 @@ def run(rig: Rig, _: bool) -> str:
         machine.write(DROP_IN, f"[Service]\nWatchdogSec={WATCHDOG_SECONDS}\n")
         machine.shell("systemctl daemon-reload; systemctl restart ddbnode")
     rig.sql("CREATE OR REPLACE DATABASE hangs; CREATE TABLE hangs.t (i INT PRIMARY KEY)")
-    cases = [(node, NODE_HTTP_PORT, CLIENT_LOOP, "clients-"), (node, NODE_HTTP_PORT, MAIN_LOOP, "node"),
-             (gateway, GATEWAY_HTTP_PORT, CLIENT_LOOP, "clients-"), (gateway, GATEWAY_HTTP_PORT, MAIN_LOOP, "node")]
+    targets = [(node, f"{node.address}:7201"), (gateway, "127.0.0.1:3506")]
+    cases = [(*target, *loop) for target in targets for loop in ((CLIENT_LOOP, "clients-"), (MAIN_LOOP, "node"))]
     for number, case in enumerate(cases):
         rig.make_master(rig.services[2])
         check_loop(*case)
