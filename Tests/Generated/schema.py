@@ -50,6 +50,9 @@ class Table:
     definition: str = ""
     is_versioned: bool = False
     has_versioned_ancestor: bool = False
+    # A foreign key between that ancestor and this table has different rules for DELETE and UPDATE.
+    is_below_mixed_rules: bool = False
+    has_computed_index: bool = False
     is_partitioned: bool = False
     has_fulltext: bool = False
     has_view: bool = False
@@ -176,7 +179,9 @@ class SchemaGenerator:
         chosen = [column for probability, column in COLUMNS if self.chance(probability, if_relational=2 * probability * ("KEY" in column))]
         # A node refuses to store or index a value that depends on the time zone, and a session without its table would test little.
         kept = "VIRTUAL" if self.profile.is_comparable else "STORED" if len(chosen) % 2 else "VIRTUAL, KEY (day)"
-        return base + [column.format(kept=kept) for column in chosen]
+        chosen = [column.format(kept=kept) for column in chosen]
+        table.has_computed_index = any("VIRTUAL, KEY" in column for column in chosen)
+        return base + chosen
 
     def keys(self, table: Table) -> list[str]:
         keys = []
@@ -187,6 +192,7 @@ class SchemaGenerator:
         if table.is_partitioned:
             return keys
         if self.chance(0.15):
+            table.has_computed_index = True
             keys.append("UNIQUE (s)")
         if self.chance(0.25, if_relational=0.5):
             table.has_fulltext = True
@@ -202,6 +208,10 @@ class SchemaGenerator:
             elif table.has_versioned_ancestor and self.profile.is_comparable:
                 # With different rules, a DELETE may crash every replica.
                 on_update = on_delete
+            table.is_below_mixed_rules = parent.is_below_mixed_rules or (table.has_versioned_ancestor and on_delete != on_update)
+            if table.is_below_mixed_rules and table.has_computed_index:
+                # A DELETE that cascades into this index crashes a stock replica, so a node reports the table as unsafe. A cluster test covers that.
+                on_delete = "RESTRICT"
             keys.append(f"FOREIGN KEY (parent) REFERENCES {parent.name} (id) ON DELETE {on_delete} ON UPDATE {on_update}")
         return keys
 
