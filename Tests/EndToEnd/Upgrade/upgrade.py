@@ -73,7 +73,7 @@ class Writer(threading.Thread):
         for node in self.nodes.nodes:
 
             def has_all(node: Node = node) -> bool:
-                return self.acknowledged.keys() <= {int(row[0]) for row in node.run("SELECT id FROM shop.t")}
+                return self.acknowledged.keys() <= set(map(int, node.run_in_database("SELECT id FROM shop.t")))
 
             wait(f"node {node.number} has every acknowledged row", has_all)
 
@@ -131,7 +131,7 @@ def stop_all(commit: str, new: str) -> None:
         nodes.wait_until_well()
         nodes.add(new, by_snapshot=True).run("INSERT INTO shop.t VALUES (-1)")
         writer.require_nothing_lost()
-        require(all(node.run("SELECT 1 FROM mysql.user WHERE User = 'clerk'") for node in nodes.nodes), "an account is gone")
+        require(all(node.run_in_database("SELECT 1 FROM mysql.user WHERE User = 'clerk'") for node in nodes.nodes), "an account is gone")
         nodes.verify(new)
         if has_gateways(commit):
             for key, value in CONFIGURATION.items():
@@ -343,7 +343,7 @@ def replace_views(commit: str, new: str) -> None:
             for node in nodes.nodes:
 
                 def has_view(node: Node = node) -> bool:
-                    return node.run("SELECT * FROM shop.v") == [[str(number)]]
+                    return node.run_in_database("SELECT * FROM shop.v") == [str(number)]
 
                 wait(f"node {node.number} has replacement {number}", has_view)
             writer.wait_for_writes()

@@ -103,6 +103,10 @@ class Node:
         require(result.returncode == 0, f"node {self.number}: {sql[:80]}: {result.stderr.strip()}")
         return result.stdout.strip()
 
+    def run_in_database(self, sql: str) -> list[str]:
+        """Returns lines from the node's own MariaDB. The node itself forwards reads to the master while that is down or behind."""
+        return output("mariadb", "--no-defaults", "--skip-ssl", "-uroot", "-S", self.data / "mariadb.sock", "-Ne", sql).splitlines()
+
     def status(self) -> dict[str, str]:
         return {row[0]: row[1] for row in self.run(".status")}
 
