@@ -279,6 +279,9 @@ import Telemetry
         }
     }
 
+    /// Whether the last check found too few slaves. This is already true during the grace period.
+    var isQuorumUnreachable: Bool { quorumLostSinceMs != nil }
+
     var isQuorumLost: Bool { quorumLostSinceMs.map { EventLoop.nowMs() - $0 >= Self.quorumLossGraceMs } ?? false }
 
     /// The error that refuses a write while the quorum is lost, because the write would block. Nil otherwise.

@@ -124,7 +124,7 @@ import SystemIO
             commitGate.configure(voters: Set(membershipDriver.memberSet.dataVoters).union([context.id]), copies: membershipDriver.requiredCopies)
         }
         // The new configuration may not need the unreachable nodes, in which case the quorum is no longer lost.
-        if commitGate.isQuorumLost { checkQuorumReachable() }
+        if commitGate.isQuorumUnreachable { checkQuorumReachable() }
     }
 
     private func membersChanged() {
@@ -420,7 +420,7 @@ import SystemIO
     package func countAcknowledgement(_ slave: SenderDriver, _ id: NodeID) {
         progress.acknowledged(slave.lastAck.received, by: id)
         // This slave may restore the quorum. Recount now instead of refusing writes until the next heartbeat.
-        if commitGate.isQuorumLost { checkQuorumReachable() }
+        if commitGate.isQuorumUnreachable { checkQuorumReachable() }
         commitGate.recordAck(by: id, to: slave.lastAck.received)
         guard membershipDriver.memberSet.member(id)?.kind == .learner else { return shipping.pacer.recordAck(by: id, to: slave.lastAck.received) }
         guard slave.wantsVote == true, !membershipDriver.memberSet.policy.nonVoters.contains(id) else { return }

@@ -83,6 +83,20 @@ extension ClusterTier {
             }
         }
 
+        @Test func `a new master counts the slaves that return before its second heartbeat`() throws {
+            try Cluster.runWithSchema(
+                ["CREATE TABLE t (v INT PRIMARY KEY)"], ["replication": #"{"heartbeatMs": 4000}"#, "failover": #"{"electionTimeoutMs": 20000}"#]
+            ) { cluster in
+                try waitUntil("all vote") { try cluster.nodes.allSatisfy { try $0.status("members") == "1=voter 2=voter 3=voter" } }
+                let successor = cluster.slave(1)
+                try cluster.switchOver(to: successor)
+                // The quorum counts as lost after one second without slaves.
+                usleep(1_500_000)
+                try successor.connect().ok("INSERT INTO d.t VALUES (1)")
+                #expect(!successor.logs("within reach"))
+            }
+        }
+
         @Test func `a transaction is refused its commit, and keeps what it did`() throws {
             try run { cluster, client in
                 try client.ok("BEGIN")
