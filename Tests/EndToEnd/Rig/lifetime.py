@@ -160,8 +160,12 @@ def upgrade(rig: Rig, shop: Shop) -> None:
 
 def leave(rig: Rig) -> Machine:
     master = rig.master_service()
-    for service in sorted(rig.services, key=lambda service: service is master):
-        service.machine.run("systemctl", "disable", "--now", "ddbnode")
+    for service in rig.services:
+        if service is not master:
+            service.machine.run("systemctl", "disable", "--now", "ddbnode")
+    # An operator is slower than the election timeout, so the master has stepped down. A stop during that step makes the export refuse.
+    wait("the master has stepped down", lambda: re.search(r"(?m)^unsettled=\d", (master.data / "node.state").read_text()))
+    master.machine.run("systemctl", "disable", "--now", "ddbnode")
     master.machine.run("ddbnode", "export", "--datadir", "/var/lib/mysql", "--defaults-file", "/etc/mysql/mariadb.conf.d/90-export.cnf", "--yes")
     apt(master.machine, "install", "mariadb-server")
     master.machine.run("systemctl", "start", "mariadb")
