@@ -22,6 +22,7 @@ stored 1 -e "$variables" >expected.variables
 dump node1/mariadb.sock >expected.sql
 stop TERM 2
 eventually 60 grep -q 'no longer master' node1.log
+eventually 60 grep -q '^unsettled=' node1/node.state
 stop TERM 1
 
 refuse 'may lack' ddbnode export --data node3 --yes

@@ -131,7 +131,7 @@ def stop_all(commit: str, new: str) -> None:
         nodes.wait_until_well()
         nodes.add(new, by_snapshot=True).run("INSERT INTO shop.t VALUES (-1)")
         writer.require_nothing_lost()
-        require(all(node.run_in_database("SELECT 1 FROM mysql.user WHERE User = 'clerk'") for node in nodes.nodes), "an account is gone")
+        require(all(node.run_in_database("SELECT 1 FROM mysql.user WHERE User = 'clerk'") == ["1"] for node in nodes.nodes), "an account is gone")
         nodes.verify(new)
         if has_gateways(commit):
             for key, value in CONFIGURATION.items():
