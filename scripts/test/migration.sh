@@ -19,6 +19,8 @@ usage: scripts/test/migration.sh [part ...]
   adopt        an adoption, its undo, a server that has crashed, and slaves that join
   accounts     local accounts behind a gateway, during an import and after it
   export       a stock server on an exported database
+  export-master
+               the same, with a master that is stopped before it steps down
   galera       an import from a Galera node
   mysql        a copy from MySQL 8; needs micromamba
   manual-11.8, adopt-11.8
@@ -31,7 +33,7 @@ to test instead of building one.
 TEXT
 }
 
-all=(manual manual-least compare managed revert refusals faults disks adopt accounts export galera mysql manual-11.8 adopt-11.8 versioned)
+all=(manual manual-least compare managed revert refusals faults disks adopt accounts export export-master galera mysql manual-11.8 adopt-11.8 versioned)
 for part in "$@"; do
     case $part in -h | --help) usage; exit 0 ;; esac
     [[ " ${all[*]} " == *" $part "* || $part =~ ^speed(-[0-9]+)?$ ]] || { printf 'migration.sh: there is no part %s\n\n' "$part" >&2; usage >&2; exit 2; }

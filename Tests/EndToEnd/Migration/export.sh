@@ -1,8 +1,11 @@
 #!/usr/bin/env bash
 # Exports a cluster's database. A stock server on it must have the cluster's data, accounts and variables.
+# The master steps down after its slaves have stopped. With the argument "master", it is stopped before that.
 # shellcheck source=Tests/EndToEnd/Migration/support.sh
 source "$(dirname "$0")/support.sh"
 
+last_role=${1:-slave}
+if [ "$last_role" = master ]; then export DDBNODE_FAILOVER_ELECTION_TIMEOUT_MS=30000; fi
 start_cluster
 sed '/^CREATE DATABASE `it/,$d' "$root/Tests/EndToEnd/Migration/source.sql" | new
 new -e "CREATE ROLE reader; CREATE USER leaver@localhost IDENTIFIED BY 'leaver secret'; GRANT ALL ON shop.* TO leaver@localhost"
@@ -21,9 +24,12 @@ new -e 'CREATE TABLE shop.last (i INT PRIMARY KEY)'
 stored 1 -e "$variables" >expected.variables
 dump node1/mariadb.sock >expected.sql
 stop TERM 2
-eventually 60 grep -q 'no longer master' node1.log
-eventually 60 grep -q '^unsettled=' node1/node.state
+if [ "$last_role" = slave ]; then
+    eventually 60 grep -q 'no longer master' node1.log
+    eventually 60 grep -q '^unsettled=' node1/node.state
+fi
 stop TERM 1
+if [ "$last_role" = master ]; then grep -qx 'wrote=yes' node1/node.state || fail "the master stepped down before it stopped"; fi
 
 refuse 'may lack' ddbnode export --data node3 --yes
 refuse --yes ddbnode export --data node1
