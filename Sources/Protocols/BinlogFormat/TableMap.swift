@@ -45,6 +45,11 @@ package struct TableMap {
         event.littleEndian(at: EventHeader.byteCount, as: UInt64.self).map { $0 & 0xffff_ffff_ffff }
     }
 
+    /// Returns the part of a complete table map that describes the table.
+    package static func body(of event: UnsafeRawBufferPointer) -> UnsafeRawBufferPointer {
+        UnsafeRawBufferPointer(rebasing: event.dropFirst(bodyOffset).dropLast(checksumBytes))
+    }
+
     /// Parses the column types of the event that this map was created from.
     package mutating func readColumns(_ event: UnsafeRawBufferPointer) {
         var offset = columnsOffset
@@ -55,6 +60,13 @@ package struct TableMap {
         var metadata = event[offset..<(offset + metadataBytes)]
         let found = types.compactMap { Self.width(of: $0) { Int(metadata.popFirst() ?? 0) } }
         if found.count == count { widths = found }
+    }
+
+    /// Returns the type code of each column, from the event that this map was created from.
+    func typeCodes(in event: UnsafeRawBufferPointer) -> [UInt8]? {
+        var offset: Int = columnsOffset
+        guard let count = Self.readCount(event, &offset), offset + count <= event.count else { return nil }
+        return Array(event[offset..<(offset + count)])
     }
 
     /// Counts the row images of a complete, uncompressed row event with full images. Returns nil if it cannot be parsed.
