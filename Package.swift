@@ -387,7 +387,7 @@ let testTargets: [Target] = [
     tests(
         "Tests/Unit/Control/ProvisioningTests",
         ["AdminAPI", "AdminClient", "ClusterModel", "JoinTokens", "NodeConfig", "Provisioning", "SystemIO", "TextProtocol"]),
-    tests("Tests/Unit/Control/TableChecksumsTests", ["ClusterModel", "JSONCoding", "Release030Peers", "TableChecksums"]),
+    tests("Tests/Unit/Control/TableChecksumsTests", ["ClusterModel", "JSONCoding", "Release030Peers", "SchemaCatalog", "TableChecksums"]),
     tests("Tests/Unit/Control/TelemetryTests", ["ClusterModel", "Consensus", "JSONCoding", "Release030Peers", "Telemetry"]),
     tests("Tests/Unit/MariaDB/ImportMachineTests", ["AdminAPI", "ClusterModel", "ImportMachine"]),
     tests("Tests/Unit/MariaDB/ImportTests", ["AdminAPI", "BinlogFormat", "BlockingClient", "ClusterModel", "Digests", "Import"]),

@@ -202,6 +202,7 @@ def run(binary: str, seed: int) -> str:
             for current in rounds:
                 current.run()
                 counts += current.counts
+        bed.wait_until_compared()
         bed.cluster.wait_until_well()
         master.run(".switchover")
         for current in rounds:

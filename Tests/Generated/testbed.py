@@ -128,6 +128,16 @@ class Testbed:
         rebuilt = [node for node in self.nodes if self.rebuilds()[node.number] and node not in excused]
         require(not rebuilt, f"a slave rebuilt itself; the counts by node are {self.rebuilds()}")
 
+    def wait_until_compared(self) -> None:
+        """Release 0.4.0 compares nothing, and has no such field."""
+        wait("all definitions are compared", lambda: self.master().status().get("verify.definitions", "current") == "current", PATIENCE_SECONDS)
+
+    def require_no_report(self) -> None:
+        for node in self.nodes:
+            lines = node.log.read_text(errors="replace").splitlines()
+            reports = [line for line in lines if "a difference was found" in line or "has another shape" in line]
+            require(not reports, f"node {node.number} has reported a difference that the oracle has not found: {reports[:1]}")
+
     def require_nothing_prepared(self) -> None:
         for node in self.nodes:
             with Client(database_socket(node)) as client:
@@ -152,7 +162,9 @@ class Testbed:
 @contextlib.contextmanager
 def testbed(binary: str, settings: dict[str, Any] | None = None) -> Iterator[Testbed]:
     with cluster(SETTINGS | (settings or {})) as nodes:
-        yield Testbed(binary, nodes)
+        bed = Testbed(binary, nodes)
+        yield bed
+        bed.require_no_report()
 
 
 @contextlib.contextmanager

@@ -21,7 +21,7 @@ package import Telemetry
     var logHistory: LogHistory? { get }
     /// The end of the master's log when it began to lead.
     var inheritedLogEnd: Position? { get }
-    /// On a master: this node, and the slaves with its series of MariaDB. It could not restore a newer slave's files, nor an older slave its own.
+    /// On a master: this node, and the equal slaves with its series of MariaDB. It could not restore a newer slave's files, nor an older slave its own.
     var nodeStatuses: [NodeStatus] { get }
     /// The master that this slave follows.
     var liveMaster: NodeID? { get }
@@ -101,6 +101,13 @@ package import Telemetry
         pin.take()?.release()
         isRetired = true
         return true
+    }
+
+    /// Reports that restores from the existing base backups may not lead to the master's state, and takes a new one from the master.
+    package func masterMayDifferFromLog(in object: String) {
+        guard isConfigured else { return }
+        context.log.logAndAudit("the archive may differ from the master", ["object": object], as: .warning)
+        machine.masterMayDifferFromLog(in: object)
     }
 
     /// The marker lasts until the archive has started a new history.
@@ -248,7 +255,9 @@ package import Telemetry
 
     private func takeBase(for job: BackupJobs.Job?) {
         guard let (archiver, _, review) = archive else { return }
-        let backup: BaseBackup = BaseBackup(context, archiver.history, review.environment, nodes: delegate.nodeStatuses) { [self] result in
+        // A slave that has not met the difference yet would pass it on.
+        let donors: [NodeStatus] = delegate.nodeStatuses.filter { machine.unloggedChange == nil || $0.id == context.id }
+        let backup: BaseBackup = BaseBackup(context, archiver.history, review.environment, nodes: donors) { [self] result in
             base = nil
             switch result {
             case .failure(let failure):

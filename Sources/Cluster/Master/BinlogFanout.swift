@@ -108,7 +108,10 @@ import SchemaCatalog
 
     private func openStream(after position: Position) {
         guard !isClosed else { return }
-        if let examinedPosition, examinedPosition < position { context.database.schema.invalidate(SchemaScope.everything) }
+        if let examinedPosition, examinedPosition < position {
+            context.database.schema.invalidate(SchemaScope.everything)
+            context.database.schema.shared.definitionChanges.record(DefinitionScope.everything)
+        }
         eventRing = EventRing(after: position, bytesMax: Self.ringBytesMax)
         isPaused = false
         gtidGapDescription = nil

@@ -17,7 +17,8 @@ package struct FailoverCandidates {
         let able: [SlaveSummary] = voters.filter {
             $0.state.isReplicating && $0.received >= takeoverEnd ?? .start && !$0.hasManualFailover
         }
-        return mostUpToDate(of: able)
+        // A slave that differs is the last resort of a master that cannot stay.
+        return mostUpToDate(of: able.filter { !$0.isDifferent }) ?? mostUpToDate(of: able)
     }
 
     /// The best candidate, if it has the wanted series.
@@ -25,14 +26,14 @@ package struct FailoverCandidates {
 
     /// The voters that report no problem and may take over without an operator, the most up-to-date one first.
     package var healthy: [(id: NodeID, isInPreferredSite: Bool, series: ServerSeries?)] {
-        voters.filter { $0.state.isReplicating && $0.reportedProblem == nil && !$0.hasManualFailover }
+        voters.filter { $0.state.isReplicating && $0.reportedProblem == nil && !$0.hasManualFailover && !$0.isDifferent }
             .sorted { $1.isBehind($0) }.map { ($0.member.id, $0.isInPreferredSite, $0.series ?? series) }
     }
 
     /// During a takeover: the best candidate, if it has applied the whole log.
     var bestIfCaughtUp: Member? {
         guard let takeoverEnd, let best = bestOfSeries else { return nil }
-        return slaves.contains { $0.member.id == best.id && $0.applied >= takeoverEnd } ? best : nil
+        return slaves.contains { $0.member.id == best.id && $0.applied >= takeoverEnd && !$0.isDifferent } ? best : nil
     }
 
     /// The applied positions of the slaves that could be elected if this master failed now.
@@ -64,6 +65,7 @@ package struct FailoverCandidates {
                 .notReady, "node \(id) can't be master now: it must vote and be streaming; .nodes shows its state")
         }
         if let error = applyFailure(of: id) { throw error }
+        guard !voters.contains(where: { $0.member.id == id && $0.isDifferent }) else { throw Self.differenceError(of: id) }
         if let series, let new = voters.first(where: { $0.member.id == id })?.series, new > series, let older = bestOfSeries {
             throw ReplyError(
                 .badRequest,
@@ -74,12 +76,18 @@ package struct FailoverCandidates {
     }
 
     private func anyTarget() throws(ReplyError) -> Member {
-        if let best = mostUpToDate(of: voters.filter { $0.applyFailureReason == nil }) { return best }
+        let applying: [SlaveSummary] = voters.filter { $0.applyFailureReason == nil }
+        if let best = mostUpToDate(of: applying.filter { !$0.isDifferent }) { return best }
+        if let different = applying.first { throw Self.differenceError(of: different.member.id) }
         let failures: [String] = voters.compactMap { slave in
             slave.applyFailureReason.map { "; node \(slave.member.id) is apply-failed: \($0)" }
         }
         throw ReplyError(
             .notReady, "no slave could be master now: none votes, is streaming and can apply\(failures.first ?? "")")
+    }
+
+    private static func differenceError(of id: NodeID) -> ReplyError {
+        ReplyError(.notReady, "node \(id) can't be master now, since it differs from this one; run .rebuild on it, and see .status")
     }
 
     private var voters: [SlaveSummary] {

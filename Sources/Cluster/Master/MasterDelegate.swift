@@ -38,6 +38,8 @@ package import SystemIO
     func replicateMemoryTables()
     /// Checks whether this node's database is healthy enough for the node to remain master.
     func checkMasterFitness()
+    /// The nodes that are known to differ from the master.
+    var divergedNodes: Set<NodeID> { get }
     /// The record of verifications, which the slaves store for the next master.
     var verificationText: String { get }
 }

@@ -455,7 +455,7 @@ import SystemIO
 
     // MARK: Successors
 
-    private var summaries: [SlaveSummary] { slaves.compactMap(\.summary) }
+    private var summaries: [SlaveSummary] { slaves.compactMap { $0.summary(differing: delegate.divergedNodes) } }
 
     package var candidates: FailoverCandidates {
         FailoverCandidates(

@@ -295,12 +295,13 @@ import SystemIO
     }
 
     /// Nil until the slave is admitted.
-    var summary: SlaveSummary? {
+    func summary(differing: Set<NodeID>) -> SlaveSummary? {
         guard let member else { return nil }
         return SlaveSummary(
             member: member, isWitness: isWitness, hasMatchingLog: hasMatchingLog, state: lastAck.state, received: lastAck.received,
             applied: lastAck.applied, hasManualFailover: profile?.hasManualFailover == true, applyFailureReason: applyFailureReason,
-            reportedProblem: reportedProblem, isInPreferredSite: profile?.isInPreferredSite == true, series: profile?.series)
+            reportedProblem: reportedProblem, isInPreferredSite: profile?.isInPreferredSite == true, series: profile?.series,
+            isDifferent: differing.contains(member.id))
     }
 
     package func lastSeenMs(nowMs: Int) -> Int { machine.msSinceLastFrame(nowMs: nowMs) }

@@ -16,6 +16,8 @@ struct SlaveSummary {
     var reportedProblem: String?
     var isInPreferredSite: Bool = false
     var series: ServerSeries?
+    /// Whether a comparison has found it to differ from the master.
+    var isDifferent: Bool = false
 
     /// The longer log counts first, and then the part of it that is applied.
     func isBehind(_ other: SlaveSummary) -> Bool { (received, applied) < (other.received, other.applied) }

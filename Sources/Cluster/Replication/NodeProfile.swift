@@ -54,6 +54,10 @@ package struct NodeProfile: Equatable, Sendable {
     package var rebuildRequest: RebuildTurns.Request?, rebuildTurn: RebuildTurns.Turn?
     /// From a master, its record of verifications. From a slave, the first of the differences that it knows of.
     package var verification: String?
+    /// A slave's cursor in its record of changed definitions. Release 0.4.0 keeps no such record.
+    package var definitionCursor: String?
+    /// The table at which a slave has stopped applying, because it has another shape than the master's rows.
+    package var mismatchedTable: String?
     /// The number of snapshots that a slave has taken since it started.
     package var snapshotCount: Int?
     /// The fingerprint of the sender's copy of the cluster's configuration.
@@ -88,6 +92,8 @@ package struct NodeProfile: Equatable, Sendable {
             case "rebuild": rebuildRequest = RebuildTurns.Request(rawValue: value)
             case "rebuild.turn": rebuildTurn = NodeID(value).map { .node($0) } ?? .nobody
             case "verification": verification = value
+            case "definitions": definitionCursor = value
+            case "shape": mismatchedTable = value
             case "snapshots": snapshotCount = Int(value)
             case "configuration": configurationFingerprint = value
             case "journal": hasJournalFiles = value == "yes"
@@ -108,7 +114,7 @@ package struct NodeProfile: Equatable, Sendable {
             ["readers", hasNoReaders ? "none" : nil], ["rebuild", rebuildRequest?.rawValue], ["rebuild.turn", turn], ["verification", verification],
             ["snapshots", snapshotCount.map { "\($0)" }], ["failover", hasManualFailover ? "manual" : nil],
             ["configuration", configurationFingerprint], ["votes", wantsVote ? nil : "no"], ["site", isInPreferredSite ? "preferred" : nil],
-            ["journal", hasJournalFiles ? "yes" : nil], ["series", series?.description],
+            ["journal", hasJournalFiles ? "yes" : nil], ["series", series?.description], ["definitions", definitionCursor], ["shape", mismatchedTable],
         ]
         return fixed.filter { $0[1] != nil } + sharedSettings.sorted { $0.key < $1.key }.map { [Self.sharedSettingPrefix + $0.key, $0.value] }
             + slaveSeries.sorted { $0.key < $1.key }.map { ["\(Self.slaveSeriesPrefix)\($0.key)", "\($0.value)"] }

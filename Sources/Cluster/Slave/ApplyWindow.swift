@@ -14,6 +14,8 @@ import ReplicationLog
     var sequenceLimit: UInt64 = 0 { didSet { if sequenceLimit != oldValue { update() } } }
     var options: ApplyPlanner.Options = ApplyPlanner.Options()
     var hasReaders: Bool = false
+    /// The latest one, which every reader receives.
+    var shapeApproval: ShapeApproval?
     /// Called when more may be sent.
     var onOpened: @LoopActor () -> Void = {}
 
@@ -57,6 +59,8 @@ import ReplicationLog
     func configure(_ reader: JournalReader) {
         options.mergeCountMax = pacer.mergeCountMax
         reader.planner?.options = options
+        reader.shapeGate?.appliedSequence = appliedPosition.value.sequence
+        if let shapeApproval { reader.shapeGate?.approve(shapeApproval) }
         guard !newRowLimits.isEmpty else { return }
         reader.planner?.rowLimits.merge(newRowLimits) { $1 }
         newRowLimits = [:]

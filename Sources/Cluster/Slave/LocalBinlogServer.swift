@@ -40,6 +40,8 @@ import SchemaCatalog
     /// Called when sending has stopped before a bulk change, until the window approves it.
     var onBulkChange: (@LoopActor (BulkChange) -> Void)?
 
+    /// Called when sending has stopped before rows whose tables are not known to have their shape.
+    var onShapeCheck: (@LoopActor (ShapeCheck) -> Void)?
     /// Called before the database receives DDL.
     var onSchemaChanges: (@LoopActor ([(sequence: UInt64, scope: SchemaScope)]) -> Void)?
     /// Called when the journal does not contain the position that the database requested.
@@ -199,6 +201,7 @@ import SchemaCatalog
         reader = JournalReader(
             directory: server.journal.directory, after: request.position, serverID: Self.masterServerID, sequence: request.firstPacketSequence)
         reader?.planner = ApplyPlanner(checksum: Digests.crc32)
+        reader?.shapeGate = ShapeGate(after: request.position)
         server.window.update()
         heartbeatIntervalMs = Int(request.heartbeatPeriodNanoseconds / 1_000_000)
         lastSentMs = EventLoop.nowMs()
@@ -222,6 +225,7 @@ import SchemaCatalog
         }
         guard channel.isOpen, !channel.isOutputFull else { return }
         guard reader.hasUnreadData(in: index, upTo: limit) else {
+            if let check = reader.shapeCheck { server.onShapeCheck?(check) }
             if let change = reader.unapprovedChange { server.loop.after(milliseconds: 0) { [server] in server.report(change) } }
             return
         }

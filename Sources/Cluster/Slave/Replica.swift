@@ -23,6 +23,7 @@ import SystemIO
     private let window: ApplyWindow
     private let binlog: SlaveBinlog
     private let bulkChanges: BulkChangeApplier
+    private let shapes: ShapeChecker
     private let readerWatchdog: BlockingReaderWatchdog
     private let applier: Applier
     private let positionPoll: PositionPoll
@@ -46,8 +47,7 @@ import SystemIO
     package var onAppliedPositionMoved: (@LoopActor () -> Void)?
     /// Called after each check of the replica threads with the reason they are not applying, or nil if they are.
     package var onApplierChecked: (@LoopActor (ApplyFailure?) -> Void)? {
-        get { applier.onChecked }
-        set { applier.onChecked = newValue }
+        didSet { applier.onChecked = { [weak self] _ in self?.onApplierChecked?(self?.applyFailure) } }
     }
     /// Called when the journal is reset, so that the link's stream no longer continues from its end.
     var onJournalReset: (@LoopActor () -> Void)?
@@ -67,6 +67,7 @@ import SystemIO
         applyHold = ApplyHold(context.loop, window, journal)
         binlog = SlaveBinlog(context, journal, window, applier)
         bulkChanges = BulkChangeApplier(context, window, applier)
+        shapes = ShapeChecker(context, window)
         readerWatchdog = BlockingReaderWatchdog(context)
         positionPoll = PositionPoll(context.database, as: .slave, idleMs: min(500, context.settings.replication.heartbeatMs))
         positionPoll.targetPosition = { [weak self] in self?.highestApplicablePosition ?? .start }
@@ -79,6 +80,7 @@ import SystemIO
         binlog.isApplyingBulkChange = { [weak window] in window?.heldSequence(by: .bulkChange) != nil }
         binlog.onForeignWrite = { [weak self] in self?.onDiverged?($0) }
         binlogServer.onBulkChange = { [weak bulkChanges] in bulkChanges?.examine($0) }
+        binlogServer.onShapeCheck = { [weak shapes] in shapes?.examine($0) }
         binlogServer.onSchemaChanges = context.database.schema.willApply
         readerWatchdog.hasWork = { [weak self] in self?.hasWork ?? false }
         applier.needsRefetch = { [weak self] in self?.stopMergingSentTransactions() ?? false }
@@ -132,9 +134,12 @@ import SystemIO
         return true
     }
 
-    var applierState: Applier.State { applier.state }
+    var applierState: Applier.State { applyFailure.map(Applier.State.failed) ?? applier.state }
     /// The reason the database fails to apply the journal, or nil if it is applying or not running.
-    package var applyFailure: ApplyFailure? { if case .failed(let trouble) = applier.state { trouble } else { nil } }
+    package var applyFailure: ApplyFailure? { if case .failed(let trouble) = applier.state { trouble } else { shapes.mismatch?.failure } }
+
+    /// The table whose shape keeps the database from applying, as `database.table`.
+    package var mismatchedTable: String? { shapes.mismatch.map { "\($0.table.database).\($0.table.table)" } }
 
     package var databaseStartFailure: String?
     /// The reason the database cannot reach the end of the log, or nil if no problem is known.
@@ -333,6 +338,7 @@ import SystemIO
             try? context.directory.store(SentLimits())
         }
         bulkChanges.cancel()
+        shapes.cancel()
         let applied = context.appliedPosition.value
         window.options.approvedSequence = applied.sequence
         window.options.mergesAfter = 0
@@ -368,6 +374,7 @@ import SystemIO
         positionPoll.stop()
         applier.databaseIsDown()
         bulkChanges.cancel()
+        shapes.cancel()
         readerWatchdog.stop()
     }
 

@@ -6,6 +6,7 @@ package import NodeCore
 package import PeerTransport
 package import Replication
 import ReplicationLog
+import SchemaCatalog
 package import Snapshots
 import Telemetry
 
@@ -25,6 +26,8 @@ import Telemetry
     var divergedNodes: Set<NodeID> { get }
     /// The first of those differences, for the master to check again; nil if there are none.
     var differencesText: String? { get }
+
+    var mismatchedTable: String? { get }
 
     /// Installs a member list received over the leader's link.
     func install(members text: String, isFromMaster: Bool)
@@ -55,6 +58,8 @@ extension SlaveDelegate {
         profile.hasNoReaders = !context.isWitness && !context.database.hasRecentReaders.isSet
         profile.rebuildRequest = rebuildRequest
         profile.verification = differencesText
+        profile.definitionCursor = context.isWitness ? nil : context.database.schema.shared.definitionChanges.cursor.description
+        profile.mismatchedTable = mismatchedTable
         profile.hasManualFailover = context.settings.failover.mode == .manual
         profile.snapshotCount = context.counters.snapshotReceiveTimes.count
         profile.configurationFingerprint = context.configurationFingerprint

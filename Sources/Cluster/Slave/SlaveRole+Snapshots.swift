@@ -44,6 +44,7 @@ extension SlaveRole: SnapshotJoiner {
     package var snapshotRefusal: String? {
         if snapshot.isInProgress { return "it is taking a snapshot itself" }
         guard isDatabaseUp, replica.isReconciled, replica.applierState == .running else { return "its database is not applying the log" }
+        if delegate.divergedNodes.contains(context.id) { return "it differs from the master" }
         return context.appliedPosition.value == .start ? "it has no data yet" : nil
     }
 

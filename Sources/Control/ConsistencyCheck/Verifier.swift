@@ -3,9 +3,11 @@ package import ClusterModel
 import Consensus
 import DataDirectory
 package import EventLoop
+import LocalDatabase
 import NodeConfig
 package import NodeCore
 import NodeLogging
+import SchemaCatalog
 import SystemIO
 package import TableChecksums
 package import Telemetry
@@ -31,11 +33,12 @@ package import Telemetry
 }
 
 /// Manages `.verify` runs on this node. At any time, the node coordinates at most one run, and at most one run reads its database.
-@LoopActor package final class Verifier {
+@LoopActor package final class Verifier: DefinitionSource {
     private let context: NodeContext
     package private(set) unowned var delegate: any VerifyDelegate
     package private(set) var currentRun: VerifyRun?
     private var worker: VerifyWorker?
+    private lazy var definitionReader: DefinitionReader = DefinitionReader(context)
     /// The summary of the last run that this node coordinated.
     private var lastRunSummary: String?
 
@@ -93,6 +96,21 @@ package import Telemetry
         do throws(SystemError) { try TextFile.replaceChecksummed(differencesPath, with: new.serialized) } catch {
             context.log.warning("could not store the differences between nodes", ["why": "\(error)"])
         }
+    }
+
+    package func answer(_ request: DefinitionRequest) async throws(VerifyError) -> DefinitionReply {
+        let changes: DefinitionChanges = context.database.schema.shared.definitionChanges
+        var reply: DefinitionReply = DefinitionReply(cursor: changes.cursor)
+        switch request {
+        case .changes(let cursor): (reply.changedScopes, reply.cursor) = changes.changes(after: cursor)
+        case .read(let start, let isPortable, let sequence): return try await definitionReader.read(start, isPortable: isPortable, atLeast: sequence)
+        case .readReference(let start, let isPortable): return try await definitionReader.readReference(start, isPortable: isPortable)
+        case .change(let scope, let cursor): reply.changedScopes = changes.hasChanged(scope, after: cursor) ? [scope] : []
+        case .store(let definitions):
+            let members: Set<NodeID> = Set(context.membership.memberSet.members.map(\.id))
+            storeDifferences(knownDifferences.ofTables.union(definitions.ofDefinitions, of: members.union(definitions.nodes)))
+        }
+        return reply
     }
 
     /// The `health` message that lists the tables known to differ, or nil if there are none.

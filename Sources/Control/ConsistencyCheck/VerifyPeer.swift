@@ -13,7 +13,8 @@ import TableChecksums
     /// Returns the response timeout, which exceeds the longest time that the request can take on the peer.
     private static func responseTimeoutMs(_ request: VerifyRequest) -> Int {
         switch request {
-        case .listNodes, .prepareSnapshot, .listTables, .readSchema, .pauseApplying, .snapshot, .snapshotAt, .endSnapshot, .findBoundary, .listRows:
+        case .listNodes, .prepareSnapshot, .listTables, .readSchema, .pauseApplying, .snapshot, .snapshotAt, .endSnapshot, .findBoundary, .listRows,
+            .definitions:
             (ChecksumSQL.chunkTimeoutSeconds + 30) * 1000
         case .storeDifferences, .beginInBackground, .storeResult: connectTimeoutMs
         case .checksum(_, let range): ((range == .all ? ChecksumSQL.wholeTableTimeoutSeconds : ChecksumSQL.chunkTimeoutSeconds) + 30) * 1000
@@ -66,7 +67,7 @@ import TableChecksums
         case .ready: pendingHandshake?.resolve(.success(()))
         case .answered(.verify(let reply)): pendingReply?.resolve(.success(reply))
         case .answered(.verifyFailed(let error)): pendingReply?.resolve(.failure(error))
-        case .answered: pendingReply?.resolve(.failure(.failed("its release does not know that request")))
+        case .answered: pendingReply?.resolve(.failure(.unknownRequest))
         case .snapshot: break  // Snapshots are requested only over a separate connection.
         case .ended(let why): fail(why.explanation)
         }

@@ -32,6 +32,7 @@ import TableChecksums
     /// The tables that differed in one snapshot. A difference is reported only if it shows in a second snapshot too.
     private var tablesToRecheck: Set<TableName> = []
     private var chunkSize = ChunkSize()
+    private var definitionResults: [NodeID: [DefinitionComparison.Result]] = [:]
 
     init(_ context: NodeContext, _ verifier: Verifier, _ selection: VerifySelection) {
         self.context = context
@@ -85,7 +86,12 @@ import TableChecksums
     /// Sends the known differences to all participants, so that `health` reports them on any node.
     private func publishDifferences(isInScope: (TableName) -> Bool) async {
         guard completion != nil else { return }
-        verifier.storeDifferences(outcome.addingDifferences(to: verifier.knownDifferences, master: snapshots.masterID, isInScope: isInScope))
+        var known: KnownDifferences = verifier.knownDifferences
+        known.replaceEntries(
+            { [definitionResults] old in
+                DefinitionName(entry: old.name).map { name in definitionResults[old.node, default: []].contains { $0.settles(name) } } ?? false
+            }, found: [])
+        verifier.storeDifferences(outcome.addingDifferences(to: known, master: snapshots.masterID, isInScope: isInScope))
         _ = await snapshots.sendToAll(
             ([snapshots.masterID] + snapshots.slaveIDs).filter { $0 != context.id }, .storeDifferences(verifier.knownDifferences))
     }
@@ -120,6 +126,8 @@ import TableChecksums
                 try await snapshots.openSnapshots()
                 queue = try await compare(queue)
             }
+            _ = await snapshots.sendToAll([snapshots.masterID] + snapshots.slaveIDs, .endSnapshot)
+            for id in snapshots.slaveIDs where completion != nil { await compareDefinitions(with: id) }
         } catch {
             if outcome.lines.isEmpty, snapshots.dropReasonByNode.isEmpty {
                 outcome.error = ReplyError(.verifyFailed, error.explanation)
@@ -131,6 +139,7 @@ import TableChecksums
 
     /// Returns the names of all tables and databases in scope that exist on any node.
     private func fetchTableNames() async throws(VerifyError) -> [TableName] {
+        if case .recheck(let names) = selection { return names.sorted() }
         var all: Set<TableName> = []
         for id in [snapshots.masterID] + snapshots.slaveIDs {
             var after: TableName?
@@ -204,6 +213,24 @@ import TableChecksums
 
     private func recordResult(_ name: TableName, _ nodes: [NodeID], _ rows: Int?, _ state: VerifyOutcome.State, _ detail: String?) {
         for id in nodes { outcome.lines.append(VerifyOutcome.Line(name: name, node: id, rows: rows, state: state, detail: detail)) }
+    }
+
+    // MARK: Other definitions
+
+    /// Only an object that differs gets a line.
+    private func compareDefinitions(with id: NodeID) async {
+        guard let comparison = snapshots.definitionComparison(with: id) else { return }
+        do throws(VerifyError) {
+            let results: [DefinitionComparison.Result] = try await comparison.compareAll(selection.definitionScopes, pause: snapshots.sleep)
+            for result in results {
+                definitionResults[id, default: []].append(result)
+                for (name, detail) in result.differences { recordResult(name.entry, [id], nil, .differs, detail) }
+                for name in result.unsettled { recordResult(name.entry, [id], nil, .unverified, "its definition keeps changing") }
+            }
+        } catch {
+            // A node of an older release compares only tables.
+            if error != .unknownRequest { snapshots.dropParticipant(id, "its routines or accounts: \(error.explanation)") }
+        }
     }
 
     // MARK: One table

@@ -118,6 +118,12 @@ import TableChecksums
         return try await participant.perform(request)
     }
 
+    /// Returns nil if one of the two nodes has dropped out.
+    func definitionComparison(with id: NodeID) -> DefinitionComparison? {
+        guard let master = participants[masterID], let slave = participants[id] else { return nil }
+        return DefinitionComparison(master: master, slave: slave)
+    }
+
     /// Sends the request to all of the nodes concurrently.
     func sendToAll(_ nodes: [NodeID], _ request: VerifyRequest) async -> [NodeID: Result<VerifyReply, VerifyError>] {
         let tasks = nodes.map { id in

@@ -9,11 +9,17 @@ import SchemaCatalog
 package import TableChecksums
 
 /// A participant in a verification: this node, or another node reached over the network.
-@LoopActor protocol VerifyParticipant: AnyObject {
+@LoopActor protocol VerifyParticipant: DefinitionSource {
     /// Only one request may be outstanding at a time.
     func perform(_ request: VerifyRequest) async throws(VerifyError) -> VerifyReply
     /// Ends the participation: closes the snapshot, lets a slave resume applying, and fails any outstanding request.
     func close()
+}
+
+extension VerifyParticipant {
+    func answer(_ request: DefinitionRequest) async throws(VerifyError) -> DefinitionReply {
+        try await perform(.definitions(request)).definitionReply()
+    }
 }
 
 /// This node's part in a verification. Reads schemas and rows from the local database over a dedicated connection.
@@ -76,6 +82,7 @@ package import TableChecksums
             verifier.storeDifferences(known)
             return .empty
         case .beginInBackground: return .empty
+        case .definitions(let request): return VerifyReply(try await verifier.answer(request))
         case .storeResult(let summary, let isComplete):
             verifier.recordResult(summary, isComplete: isComplete)
             return .empty

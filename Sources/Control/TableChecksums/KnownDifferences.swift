@@ -1,6 +1,6 @@
 package import ClusterModel
 
-/// The tables, by node, that differed from the master's when they were last verified. Every node stores the same list.
+/// The tables and definitions, by node, that differed from the master's when they were last compared. Every node stores the same list.
 package struct KnownDifferences: Hashable, Sendable {
     package struct Difference: Hashable, Sendable, Comparable {
         package let node: NodeID
@@ -24,7 +24,17 @@ package struct KnownDifferences: Hashable, Sendable {
 
     package var nodes: Set<NodeID> { Set(entries.map(\.node)) }
     package var tables: Set<TableName> { Set(entries.map(\.name)) }
+    /// The entries that the comparison of definitions keeps, and those that only a verification of the table can clear.
+    package var ofDefinitions: KnownDifferences { KnownDifferences(entries.filter { DefinitionName(entry: $0.name) != nil }) }
+    package var ofTables: KnownDifferences { KnownDifferences(entries.filter { DefinitionName(entry: $0.name) == nil }) }
     package var isEmpty: Bool { entries.isEmpty }
+
+    package func definitions(on node: NodeID) -> [DefinitionName] { entries.filter { $0.node == node }.compactMap { DefinitionName(entry: $0.name) } }
+
+    /// Returns the objects that differ on every one of these nodes.
+    package func common(to nodes: Set<NodeID>) -> Set<TableName> {
+        nodes.isEmpty ? [] : tables.filter { name in nodes.allSatisfy { entries.contains(Difference($0, name)) } }
+    }
 
     /// Returns the differences of both lists that concern these nodes.
     package func union(_ other: KnownDifferences, of members: Set<NodeID>) -> KnownDifferences {
@@ -43,14 +53,21 @@ package struct KnownDifferences: Hashable, Sendable {
 
     /// Returns a message for the operator, or nil if none of these nodes is known to differ.
     package func healthMessage(of members: Set<NodeID>) -> String? {
+        let findings: [String] = [
+            ofDefinitions.list(of: members).map { "definitions or accounts differ from the master's on \($0)" },
+            ofTables.list(of: members).map { ".verify found differences from the master on \($0)" },
+        ].compactMap(\.self)
+        return findings.isEmpty ? nil : "Not all nodes hold the same: \(findings.joined(separator: ", and ")); run .rebuild on those nodes."
+    }
+
+    private func list(of members: Set<NodeID>) -> String? {
         let byNode = Dictionary(grouping: entries.filter { members.contains($0.node) }.sorted(), by: \.node).sorted { $0.key < $1.key }
         guard !byNode.isEmpty else { return nil }
         let nodes = byNode.map { node, found in
             let named = found.prefix(Self.tablesPerMessageMax).map(\.name.description).joined(separator: ", ")
             return "node \(node) (\(named)\(found.count > Self.tablesPerMessageMax ? " and \(found.count - Self.tablesPerMessageMax) more" : ""))"
         }
-        return "Not all nodes hold the same: .verify found differences from the master on \(nodes.joined(separator: ", ")); "
-            + "run .rebuild on those nodes."
+        return nodes.joined(separator: ", ")
     }
 
     // MARK: Serialization

@@ -10,7 +10,7 @@ package struct TableName: Hashable, Codable, Sendable, Comparable, CustomStringC
         self.table = table
     }
 
-    package var description: String { table.map { "\(database).\($0)" } ?? database }
+    package var description: String { DefinitionName(entry: self)?.description ?? table.map { "\(database).\($0)" } ?? database }
 
     /// The name quoted for SQL.
     var quotedForSQL: String { table.map { "\(Quoting.identifier(database)).\(Quoting.identifier($0))" } ?? Quoting.identifier(database) }

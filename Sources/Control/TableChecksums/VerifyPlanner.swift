@@ -4,7 +4,7 @@ package import ClusterModel
 package struct VerifyPlanner: Sendable {
     package enum Work: Equatable, Sendable {
         case allTables
-        /// Compare only the tables that are known to differ.
+        /// Compare only the tables that are known to differ, and those that DDL has rewritten.
         case recheck
     }
 
@@ -26,7 +26,7 @@ package struct VerifyPlanner: Sendable {
     /// - Parameters:
     ///   - slaves: For each slave that is replicating, the number of snapshots that it has taken.
     ///   - isDue: Whether the schedule calls for a verification. Nil if there is no schedule.
-    package mutating func ticked(slaves: [NodeID: Int], hasDifferences: Bool, isDue: Bool?, nowMs: Int) -> Work? {
+    package mutating func ticked(slaves: [NodeID: Int], hasDifferences: Bool, hasPendingTables: Bool = false, isDue: Bool?, nowMs: Int) -> Work? {
         if !hasDifferences {
             confirmedWith = slaves
             recheckAtMs = nowMs + Self.recheckIntervalMs
@@ -34,7 +34,8 @@ package struct VerifyPlanner: Sendable {
         // A slave that has left counts as new when it returns.
         confirmedWith = confirmedWith?.filter { slaves[$0.key] != nil }
         guard !slaves.isEmpty, nowMs >= notBeforeMs else { return nil }
-        let needsRecheck: Bool = hasDifferences && (confirmedWith != slaves || isDue != nil && nowMs >= recheckAtMs)
+        let mayBeRepaired: Bool = hasDifferences && (confirmedWith != slaves || isDue != nil && nowMs >= recheckAtMs)
+        let needsRecheck: Bool = mayBeRepaired || hasPendingTables
         // A verification of all tables can take hours, so a recheck interrupts it.
         guard let work: Work = needsRecheck ? .recheck : isDue == true ? .allTables : nil,
             running == nil || running?.work == .allTables && needsRecheck

@@ -7,6 +7,13 @@ package struct VerifyReply: Hashable, Codable, Sendable {
     /// In a reply to `readSchema`: the schema, if the table exists, and the sequence number of the last transaction that the node had applied.
     package private(set) var schema: TableSchema?, appliedSequence: UInt64 = 0
 
+    private var definitions: DefinitionReply?
+
+    package init(_ definitions: DefinitionReply) {
+        rows = []
+        self.definitions = definitions
+    }
+
     package init(rows: [[String?]]) { self.rows = rows }
 
     package init(_ schema: TableSchema?, sequence: UInt64) { (rows, self.schema, appliedSequence) = ([], schema, sequence) }
@@ -17,6 +24,11 @@ package struct VerifyReply: Hashable, Codable, Sendable {
     private func firstRowField(_ index: Int) -> String? { index < firstRow.count ? firstRow[index] : nil }
 
     // MARK: Accessors by request
+
+    package func definitionReply() throws(VerifyError) -> DefinitionReply {
+        guard let definitions else { throw .unknownRequest }
+        return definitions
+    }
 
     /// In a reply to `pauseApplying`, the last sequence number that the slave may apply. In a reply to `snapshot`, the snapshot's GTID.
     package var firstField: String? { firstRowField(0) }

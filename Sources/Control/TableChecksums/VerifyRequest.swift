@@ -25,6 +25,8 @@ package enum VerifyRequest: Hashable, Codable, Sendable {
     case beginInBackground
     /// Record the result of an operator's verification of all tables. Sent to the master.
     case storeResult(summary: String, isComplete: Bool)
+    /// Release 0.4.0 does not know this request.
+    case definitions(DefinitionRequest)
 
     package var isWellFormed: Bool {
         if case .findBoundary(_, _, let row) = self { return row > 0 }
@@ -48,6 +50,8 @@ package enum VerifyError: Error, Hashable, Codable, Sendable {
     case failed(String)
     /// The node is no longer reachable.
     case nodeLost(String)
+
+    package static let unknownRequest: VerifyError = .failed("its release does not know that request")
 
     package var explanation: String {
         switch self {

@@ -66,6 +66,9 @@ package enum EventSentences {
             "The journal file {file} is damaged. The node fetches the lost part again.",
         "verified": "A verification finished in {took_ms}: {result}.",
         "a difference was found": "{what}",
+        "a table has another shape than the master's rows": "The node has stopped applying, because {what}.",
+        "the archive may differ from the master":
+            "The master's {object} differs from its log. A restore to a moment between that change and the next base backup may lack it.",
         "the nodes differ no more": "All nodes hold the same data again.",
     ]
 

@@ -58,6 +58,7 @@ package import NodeConfig
     package var xa: XAAdmin { XAAdmin(control: unloggedConnection) }
     package var contents: ContentsAdmin { ContentsAdmin(control: control, unlogged: unloggedConnection) }
     package var temporaryIndexes: TemporaryIndexAdmin { TemporaryIndexAdmin(connection: indexConnection) }
+    package var shapes: ShapeAdmin { ShapeAdmin(connection: unloggedConnection) }
     package var blockingReaders: BlockingReaderAdmin { BlockingReaderAdmin(connection: readerConnection, isPrivate: isPrivate) }
     package var accounts: AccountAdmin { AccountAdmin(control: control, unlogged: unloggedConnection, schema: schema.shared) }
     package var logOrigin: LogOrigin { LogOrigin(control, directory: dataDirectory, isPrivate: isPrivate) }

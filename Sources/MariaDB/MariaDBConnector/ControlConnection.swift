@@ -17,7 +17,7 @@ package final class ControlConnection {
         number: 1040, state: "08004", message: Array("too many internal statements are queued for the node's database".utf8))
 
     private let loop: EventLoop
-    private var target: DatabaseTarget?
+    package private(set) var target: DatabaseTarget?
     private var connection: MariaDBConnection?
     private var requests: Deque<Request> = []
     private var isRunningRequest = false
@@ -27,9 +27,13 @@ package final class ControlConnection {
     /// The `ServerIdentity.changeCount` from before the connection was opened.
     private var identityChangeCount: Int?
     private let isLogged: Bool
+    private let reconnects: Bool
 
-    /// - Parameter isLogged: if false, every session has `sql_log_bin=0`. Such a session has no identity in the log, so it is never replaced.
-    package init(_ loop: EventLoop, isLogged: Bool = true) {
+    /// - Parameters:
+    ///   - isLogged: if false, every session has `sql_log_bin=0`. Such a session has no identity in the log, so it is never replaced.
+    ///   - reconnects: if false, statements fail instead of running in a second session, which would lack the locks of the first.
+    package init(_ loop: EventLoop, isLogged: Bool = true, reconnects: Bool = true) {
+        self.reconnects = reconnects
         self.loop = loop
         self.isLogged = isLogged
     }
@@ -89,6 +93,7 @@ package final class ControlConnection {
         let changeCount: Int? = target?.serverIdentity?.changeCount
         if let connection, connection.isOpen, changeCount == identityChangeCount || request.continuesSequence { return run(request, on: connection) }
         guard let target else { return }
+        guard reconnects || connection == nil else { return finish(request, .failure(.closed)) }
         connection.take()?.close()
         identityChangeCount = changeCount
         connectAttempt = MariaDBConnection.open(loop, target, for: self) { this, result in

@@ -11,10 +11,12 @@ package enum AccountScript {
             "SET SESSION sql_log_bin = 0;",
             // The script must behave the same under any server sql_mode.
             "SET SESSION sql_mode = NO_ENGINE_SUBSTITUTION, autocommit = 1;",
-            // Only the system's root user may log in as root at the database's socket. Anonymous users are removed.
+            // Only the system's root user may log in as root at the database's socket.
             "ALTER USER IF EXISTS 'root'@'localhost' IDENTIFIED VIA unix_socket;",
-            // Avoid DELETE with FLUSH PRIVILEGES here, because errors in the statements after it are not logged.
-            "DROP USER IF EXISTS ''@'localhost', ''@'%', 'root'@'127.0.0.1', 'root'@'::1';",
+            // An installer's open accounts are removed only from files that no node has used. Later ones are the cluster's, which a restart
+            // must not change. Avoid DELETE with FLUSH PRIVILEGES here, because errors in the statements after it are not logged.
+            "BEGIN NOT ATOMIC IF NOT EXISTS (SELECT 1 FROM mysql.global_priv WHERE LEFT(User, 8) = 'ddbnode_') THEN "
+                + "DROP USER IF EXISTS ''@'localhost', ''@'%', 'root'@'127.0.0.1', 'root'@'::1'; END IF; END;",
         ]
         lines += try statements(for: accounts).map { "\($0);" }
         return lines.joined(separator: "\n") + "\n"

@@ -8,7 +8,7 @@ package struct CascadeGraph: Sendable {
         let names: [String] = ["FOR_NAME", "REF_NAME"].flatMap { path in
             [1, -1].map { "CONVERT(CONVERT(BINARY SUBSTRING_INDEX(\(path), '/', \($0)) USING filename) USING utf8mb4)" }
         }
-        return "SELECT \(names[0]), \(names[1]), \(names[2]) AS parent_db, \(names[3]), TYPE FROM information_schema.INNODB_SYS_FOREIGN"
+        return "SELECT \(names[0]), \(names[1]), \(names[2]) AS parent_db, \(names[3]) AS parent, TYPE FROM information_schema.INNODB_SYS_FOREIGN"
     }()
 
     private var children: [ObjectName: [(table: ObjectName, rulesDiffer: Bool)]] = [:]

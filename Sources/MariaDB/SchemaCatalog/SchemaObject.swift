@@ -44,6 +44,7 @@ package struct SchemaObject: Sendable {
         (?<!@)@[^@=;]{1,66}:=|(set|diagnostics|condition[[:space:]]+[^[:space:]]+|,)[[:space:]]*@[[:alnum:]_$.`]+[[:space:]]*=\
         |into[[:space:]]*([[:alnum:]_$`]+[[:space:]]*,[[:space:]]*)*@|call[[:space:]][^;]*[(,][[:space:]]*@[^@]
         """,
+        .changesAccounts: "(?<![[:alnum:]_$])(grant|revoke|replace[[:space:]]+(user|role))(?![[:alnum:]_$])",
         .defines: """
         (?<![[:alnum:]_$])((create|drop)(?![[:space:]]+temporary[[:space:]])|alter|truncate(?![[:space:]]*[(])|rename|grant|revoke\
         |analyze|repair|optimize|execute|execute_prepared_stmt|create_synonym_db)(?![[:alnum:]_$])\

@@ -36,6 +36,8 @@ package struct SchemaTraits: OptionSet, Hashable, Sendable {
     package static let assignsVariable: SchemaTraits = SchemaTraits(bit: 19)
     /// A routine may run DDL or an account statement.
     package static let defines: SchemaTraits = SchemaTraits(bit: 20)
+    /// A routine may run an account statement that keeps its changes if it fails.
+    package static let changesAccounts: SchemaTraits = SchemaTraits(bit: 21)
 
     var members: [SchemaTraits] { (0..<UInt32(UInt32.bitWidth)).map(SchemaTraits.init(bit:)).filter(contains) }
 }

@@ -81,6 +81,9 @@ import TableChecksums
     private(set) lazy var monitor: Monitor = Monitor(context, for: reporter)
     private(set) lazy var liveFeed: LiveFeed = LiveFeed(monitor)
     private(set) lazy var verifySchedule: ScheduledVerification = ScheduledVerification(context, verifier)
+    private(set) lazy var definitionMonitor: DefinitionMonitor = DefinitionMonitor(context, verifier) { [unowned self] in
+        backup.masterMayDifferFromLog(in: $0)
+    }
     private(set) lazy var splitParty: SplitParty = SplitParty(
         context: context, elections: elections, role: { [unowned self] in roles.current },
         storeList: { [unowned self] list throws(SystemError) in try members.store(list) })
@@ -144,6 +147,7 @@ import TableChecksums
             backup.tick()
             if let record = roles.leaderLink?.masterProfile?.verification { verifier.adoptRecord(record) }
             verifySchedule.tick(slaves: database.settingsDuty == .master ? roles.current.master?.slaves.profiles : nil)
+            definitionMonitor.tick(slaves: roles.isMaster && database.isServing ? roles.current.master?.slaves.profiles : nil, mayWrite: database.settingsDuty == .master)
             if !clients.sharedState.replicas.sortedByServerID.isEmpty { context.replicationLog.recordBinlogUse() }
             leaderSearch.tick()
             copyGuard.tick()
@@ -172,6 +176,7 @@ import TableChecksums
         onStopped = done
         context.log.logAndAudit("stopping", ["why": reason, "clients": "\(clients.sharedState.slots.clientCount)"])
         verifier.stop()
+        definitionMonitor.tick(slaves: nil, mayWrite: false)
         importKeeper.stopWorker()
         peers.closeAll()
         clients.drain { [self] in backup.finish(currentAt: archivedMoment) { [self] in finishStopping() } }
@@ -284,7 +289,8 @@ extension Node: BackupDelegate {
     var inheritedLogEnd: Position? { roles.current.master?.inheritedLogEnd }
     var nodeStatuses: [NodeStatus] {
         let profiles: [NodeID: NodeProfile] = roles.current.master?.slaves.profiles ?? [:]
-        return roles.nodes().filter { profiles[$0.id]?.series ?? context.database.series == context.database.series }
+        let equal: [NodeStatus] = roles.nodes().filter { $0.id == context.id || !divergedNodes.contains($0.id) }
+        return equal.filter { profiles[$0.id]?.series ?? context.database.series == context.database.series }
     }
     var liveMaster: NodeID? { roles.liveMaster }
 
@@ -303,6 +309,7 @@ extension Node: SlaveDelegate {
     var rebuildRequest: RebuildTurns.Request { roles.current.slave?.snapshot.rebuildRequest ?? .idle }
     var divergedNodes: Set<NodeID> { verifier.knownDifferences.nodes }
     var differencesText: String? { verifier.knownDifferences.abridgedText }
+    var mismatchedTable: String? { roles.current.slave?.replica.mismatchedTable }
     func removedFromCluster() { members.removedByMaster() }
     func refusedAsCopy(_ why: String) { copyGuard.retire(because: why) }
     func admittedToCluster() { members.admittedByMaster() }

@@ -141,7 +141,7 @@ import Telemetry
         let importing = node.importKeeper.phase.isActive ? [StatusField("import", node.importKeeper.phase.rawValue)] : []
         return [
             identity, firstStart, importing, node.backup.statusFields, database, roles.current.activeRole?.statusFields ?? [],
-            node.verifier.statusFields, [CutOffAlarm(context).statusField], access,
+            node.verifier.statusFields, node.definitionMonitor.statusFields, [CutOffAlarm(context).statusField], access,
         ].flatMap {
             $0
         }

@@ -36,6 +36,7 @@ import Snapshots
     var monitor: Monitor { get }
     var snapshots: SnapshotServer { get }
     var verifier: Verifier { get }
+    var definitionMonitor: DefinitionMonitor { get }
     var backup: BackupService { get }
     var repositoryTester: RepositoryTester { get }
     var configuration: ConfigurationKeeper { get }

@@ -518,7 +518,7 @@ package final class ClientSession: IterationEndWork {
         row.elapsedMs = statement.map { $0.elapsedMicroseconds / 1000 } ?? EventLoop.nowMs() - lastActiveAtMs
         row.transactionMs =
             scope.mayHoldLocks ? scope.replies.heldStatements.firstBeganNs.map { Int((EventLoop.nowNanoseconds() - $0) / 1_000_000) } : nil
-        row.isInAttempts = statementDriver.localExecutor.connection.lease?.attemptState != nil
+        row.isInAttempts = statementDriver.localExecutor.connection.lease?.isWaitingAside == true
         if cause != nil, row.elapsedMs >= ActivitySample.waitMsMin {
             row.sampledMs = weightMs
             scope.replies.sampled(weightMs: weightMs)

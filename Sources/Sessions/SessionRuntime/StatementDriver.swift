@@ -427,7 +427,7 @@ final class StatementDriver {
         if positionWait != nil { return .lag }
         if localExecutor.connection.isWaitingForPool { return .pool }
         if let lease = localExecutor.connection.lease {
-            return lease.quorumWait != nil ? .quorum : lease.attemptState == .waiting ? .metadataLock : .running
+            return lease.quorumWait != nil ? .quorum : lease.isWaitingAside ? .metadataLock : .running
         }
         if isThrottled { return .throttle }
         if directExecution?.runningConnection != nil || localExecutor.sharedReads.isRunning { return .running }

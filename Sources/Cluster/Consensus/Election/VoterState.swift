@@ -11,8 +11,8 @@ package struct VoterState: Equatable, Sendable {
     /// Whether the node could serve as master: the database that it manages is running, failover is automatic, and no rebuild is active.
     /// A node votes even if this is false.
     package let isElectable: Bool
-    /// The database cannot currently apply the whole log, or the node is outside the preferred site, so it campaigns only if no other node
-    /// is elected. It does campaign then, because it may be the only node that can send the complete log to the others.
+    /// The database cannot currently apply the whole log, is known to differ, or is outside the preferred site, so the node campaigns only if no
+    /// other is elected. It does campaign then, because it may be the only node that can send the complete log to the others.
     package let campaignsLast: Bool
     /// The node may not be master. It campaigns only if its log is why another candidate can't win, and then runs a `LogRelay`.
     package let onlyRelaysLog: Bool

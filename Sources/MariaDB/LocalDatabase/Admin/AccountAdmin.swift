@@ -1,6 +1,7 @@
 import BinlogFormat
 package import EventLoop
 import MariaDBConnector
+import SchemaCatalog
 
 /// Operations on the node's own accounts and tables. None of them is written to the binlog, because every node runs them for itself.
 @LoopActor package struct AccountAdmin {
@@ -16,17 +17,12 @@ import MariaDBConnector
         "GRANT INSERT (id, at_ms) ON ddbnode.outcomes TO PUBLIC",
     ]
 
-    private static let databasePrivilegeNames: [String] = [
-        "Select", "Insert", "Update", "Delete", "Create", "Drop", "Grant", "References", "Index", "Alter", "Create_tmp_table", "Lock_tables",
-        "Create_view", "Show_view", "Create_routine", "Alter_routine", "Execute", "Event", "Trigger", "Delete_history",
-    ]
-
     /// Roles granted with the admin option to the accounts that run CREATE ROLE are left out, because the server adds such a grant each time.
     private static let fingerprintSQL = """
         SELECT MD5(CONCAT_WS('#', \
         (SELECT GROUP_CONCAT(User, '@', Host, '=', JSON_REMOVE(Priv, '$.password_last_changed') ORDER BY User, Host) \
         FROM mysql.global_priv WHERE User LIKE 'ddbnode\\_%'), \
-        (SELECT GROUP_CONCAT(CONCAT_WS(',', Host, Db, User, \(databasePrivilegeNames.map { "\($0)_priv" }.joined(separator: ", "))) ORDER BY Host, Db, User) \
+        (SELECT GROUP_CONCAT(CONCAT_WS(',', Host, Db, User, \(GrantTable.databases.valueColumns.joined(separator: ", "))) ORDER BY Host, Db, User) \
         FROM mysql.db WHERE User LIKE 'ddbnode\\_%'), \
         (SELECT GROUP_CONCAT(CONCAT_WS(',', Host, User, Role, Admin_option) ORDER BY Host, User, Role) FROM mysql.roles_mapping \
         WHERE User LIKE 'ddbnode\\_%' AND NOT (User IN ('ddbnode_accounts', 'ddbnode_admin') AND Admin_option = 'Y')), \

@@ -18,6 +18,7 @@ package final class SharedSchema: Sendable {
     private static let waitMsMax: Int = 2000
     private static let pollMs: Int = 2
 
+    package let definitionChanges: DefinitionChanges = DefinitionChanges()
     private let state: Mutex<State> = Mutex(State())
     /// A lock-free copy, because every statement reads it.
     private let traitBits: Atomic<UInt32> = Atomic(SchemaTraits.stale.rawValue)

@@ -2,6 +2,7 @@ import AdminAPI
 import AdminService
 import ClusterModel
 import Consensus
+import ConsistencyCheck
 import EventLoop
 import LocalDatabase
 import Master
@@ -66,7 +67,7 @@ import SessionRuntime
             guard done != nil else { return }
             activeConnectionIDs = found.map(\.connectionID)
             if elapsedMs >= graceMs, found.allSatisfy(\.isReplayable) { holdsReplayable = true }
-            let isNodeWriting = database.memoryTables.isRewriting || database.globals.isBusy
+            let isNodeWriting = database.memoryTables.isRewriting || database.globals.isBusy || node.definitionMonitor.isWriting
             if isOfferDue, activeConnectionIDs.isEmpty, !isNodeWriting, node.roles.current.master?.isFullyCaughtUp(target.id) == true {
                 lastOfferMs = elapsedMs
                 node.elections.handOver(to: target.id, waitedMs: elapsedMs, trouble: node.context.probe.healthProblem?.explanation)

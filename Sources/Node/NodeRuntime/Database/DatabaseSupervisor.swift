@@ -1,4 +1,5 @@
 import AdminAPI
+import Authentication
 import ClusterModel
 import Consensus
 import DataDirectory
@@ -30,6 +31,7 @@ import SessionRuntime
     private(set) lazy var driftMonitor: DatabaseWatch = DatabaseWatch(node, self)
     private let tableCheck: TableCheck
     private let cascadeCheck: CascadeCheck
+    private let definitionWatch: DefinitionWatch
     private unowned let node: any NodeServices
     private let context: NodeContext
     private let onHalted: () -> Void
@@ -56,6 +58,9 @@ import SessionRuntime
         sandboxProblem = context.database.isPrivate && !context.isWitness ? Sandbox.ownershipProblem(in: context.directory.path) : nil
         tableCheck = TableCheck(node.context.loop, log: node.context.log)
         cascadeCheck = CascadeCheck(context.loop, context.database.schema)
+        definitionWatch = DefinitionWatch(
+            context.loop, context.database.schema.shared.definitionChanges,
+            directory: context.database.isPrivate ? context.directory.path + "/mariadb" : nil, log: context.log)
     }
 
     private var database: LocalDatabase { context.database }
@@ -105,6 +110,7 @@ import SessionRuntime
         driftMonitor.tick()
         if node.clients.sharedState.consumeTableDamage() { tableCheck.requestScanAfterDamage() }
         if isServing { tableCheck.runDueChecks() }
+        if isServing { definitionWatch.tick(privilegeChangeCount: node.clients.privilegeWatch.changeCount) }
         if isServing, node.roles.isMaster { cascadeCheck.runIfDue() }
     }
 
@@ -141,6 +147,8 @@ import SessionRuntime
     private func connect(to target: DatabaseTarget?) {
         let isNewRun: Bool = target != nil && database.server?.hasResumed != true
         if isNewRun { driftMonitor.serverStarted() }
+        if isNewRun { definitionWatch.databaseStarted() }
+        definitionWatch.connection.setTarget(target)
         node.importKeeper.stopWorker()
         database.control.setTarget(target)
         memoryTables.connection.setTarget(target)

@@ -129,19 +129,23 @@ import TextProtocol
     }
 
     private func answer(_ request: VerifyRequest) {
-        guard let worker = worker ?? node.verifier.acquireWorker(isBackground: request == .beginInBackground) else {
-            return send(.verifyFailed(.busy))
-        }
-        self.worker = worker
         Task {
             do throws(VerifyError) {
-                let reply: PeerReply = .verify(try await worker.perform(request))
+                let reply: PeerReply = .verify(try await perform(request))
                 guard JSON.encode(reply).count < Frame.bytesMax else { throw .failed("its keys or definition are too long to send") }
                 send(reply)
             } catch {
                 send(.verifyFailed(error))
             }
         }
+    }
+
+    private func perform(_ request: VerifyRequest) async throws(VerifyError) -> VerifyReply {
+        // The master's own comparison of definitions takes no part in a verification, so it neither waits for one nor ends one.
+        if case .definitions(let request) = request, worker == nil { return VerifyReply(try await node.verifier.answer(request)) }
+        guard channel.isOpen, let worker = worker ?? node.verifier.acquireWorker(isBackground: request == .beginInBackground) else { throw .busy }
+        self.worker = worker
+        return try await worker.perform(request)
     }
 
     private func sendSnapshot(_ kind: SnapshotKind) {

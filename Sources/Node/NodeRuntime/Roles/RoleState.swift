@@ -121,9 +121,10 @@ import SystemIO
                 !isAsked
                 && (!context.settings.failover.votes
                     || context.sites.defersCampaign(of: context.id, in: memberSet, lastLeader: elections.lastLeader.id))
+            let differs: Bool = slave.delegate.divergedNodes.contains(context.id)
             return VoterState(
                 logEnd: LogEnd(replica.logEnd), acknowledged: slave.logLossMonitor.acknowledgedLogEnd, memberSet: memberSet,
-                isElectable: candidacy.isElectable, campaignsLast: slave.cannotServe || defers,
+                isElectable: candidacy.isElectable, campaignsLast: slave.cannotServe || differs || defers,
                 onlyRelaysLog: context.settings.failover.mode == .manual && !isAsked)
         }
     }

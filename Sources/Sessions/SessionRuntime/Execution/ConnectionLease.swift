@@ -8,7 +8,6 @@ import StatementGate
 
 /// A session's use of a database connection for one statement. When the lease ends, its pending callbacks and timers are dropped.
 final class ConnectionLease {
-    enum AttemptState { case running, waiting }
     /// The process list shows these states for a commit that waits for a quorum, or waits behind one that does.
     static let commitWaitStates: Set<String> = ["Waiting for semi-sync ACK from slave", "Commit", "Waiting for prior transaction to commit"]
     /// The number of times that a waiting commit is checked within `replication.ackTimeoutMs`.
@@ -27,8 +26,10 @@ final class ConnectionLease {
     private(set) var wasInterrupted: Bool = false
     /// The record of the statement that was sent, if it may be DDL.
     var pendingDDL: PendingDDL.Entry? { didSet { pendingDDL?.isInFlight = true } }
-    /// Set while `DDLAttempts` may kill the statement and repeat it.
-    var attemptState: AttemptState?
+    /// Whether the statement may be DDL, which must not be killed at any moment.
+    var mayDefine: Bool = false
+    /// Set while DDL waits for its locks outside the server's queue.
+    var isWaitingAside: Bool = false
     /// The reply that is being received.
     var replyStream: ReplyStream?
     private(set) var quorumWait: AppliedPosition.WaitHandle?
@@ -58,11 +59,21 @@ final class ConnectionLease {
     func interrupt() {
         wasInterrupted = true
         let ageMs: Int? = replyStream.map { Int((EventLoop.nowNanoseconds() - $0.beganNs) / 1_000_000) }
-        sendKill(to: replyStream, mayOvertake: ageMs ?? .max < Self.killRepeatMs)
+        let mayOvertake: Bool = ageMs.map { $0 < Self.killRepeatMs } ?? false
+        guard let stream = replyStream else { return sendKill(to: nil, mayOvertake: false) }
+        whenKillIsSafe(stream) { [self] in sendKill(to: stream, mayOvertake: mayOvertake) }
+    }
+
+    private func whenKillIsSafe(_ stream: ReplyStream, _ kill: @escaping () -> Void) {
+        guard mayDefine else { return kill() }
+        DDLKill(environment: environment, threadID: connection.connectionID).whenSafe { if !stream.isFinished { kill() } }
     }
 
     /// A routine's handler or `DO SLEEP()` absorbs an interruption, but not this. It is SOFT, so a commit keeps waiting for the quorum.
-    func killConnection() { environment.administratorConnection.query("KILL SOFT \(connection.connectionID)") { _ in } }
+    func killConnection() {
+        let kill: () -> Void = { [self] in environment.administratorConnection.query("KILL SOFT \(connection.connectionID)") { _ in } }
+        if let replyStream { whenKillIsSafe(replyStream, kill) } else { kill() }
+    }
 
     /// A KILL names the connection, and hits whatever that runs when it arrives. The next request, which may be another session's, therefore
     /// waits for it. The server ignores a KILL that arrives before it has read the whole statement, so such a KILL is repeated.
@@ -73,7 +84,7 @@ final class ConnectionLease {
             release()
             guard let stream, mayOvertake || isSending else { return }
             environment.loop.after(milliseconds: Self.killRepeatMs) { [self] in
-                if connection.isOpen, !stream.isFinished { sendKill(to: stream, mayOvertake: isSending) }
+                if connection.isOpen, !stream.isFinished { whenKillIsSafe(stream) { [self] in sendKill(to: stream, mayOvertake: isSending) } }
             }
         }
     }
@@ -104,7 +115,7 @@ final class ConnectionLease {
 
     /// Commits the open transaction. `done` is called even after the lease has ended, because the node must still record the commit.
     func commit(done: @escaping (Result<ResultEnd, DatabaseError>) -> Void) {
-        connection.execute(Array("COMMIT AND NO CHAIN NO RELEASE".utf8), CommitSink(done))
+        connection.execute(Array("COMMIT AND NO CHAIN NO RELEASE".utf8), ReplyEnd(done))
     }
 
     /// Calls `done` with nil once a quorum has the position, or with an error after `replication.ackTimeoutMs` without progress.
@@ -168,13 +179,4 @@ final class ConnectionLease {
     }
 
     func cancelCommitTimeoutCheck() { environment.loop.cancel(commitCheckTimer.take()) }
-}
-
-private final class CommitSink: ResultSink {
-    private let done: (Result<ResultEnd, DatabaseError>) -> Void
-
-    init(_ done: @escaping (Result<ResultEnd, DatabaseError>) -> Void) { self.done = done }
-
-    func ended(_ end: ResultEnd) { done(.success(end)) }
-    func failed(_ error: DatabaseError) { done(.failure(error)) }
 }

@@ -3,12 +3,13 @@ import EventLoop
 import LocalDatabase
 import MariaDBConnector
 import MySQLProtocol
+import NodeConfig
 import SchemaCatalog
 import SessionMachine
 import StatementGate
 import SystemIO
 
-/// Keeps a master's statement in `PendingDDL` for as long as it may have taken effect without being logged.
+/// Watches over a master's statement that may take effect without being logged: it keeps it in `PendingDDL`, and looks at what a failure has left.
 struct DDLRecorder {
     private static let definingClasses: StatementClasses = [
         StatementClasses(.tableDefinition), StatementClasses(.drop), StatementClasses(.databaseDefinition), StatementClasses(.accounts),
@@ -24,24 +25,63 @@ struct DDLRecorder {
         let hidingFacts: SessionFacts = mayHaveRoutineState ? [.callsRoutine, .executesPrepared] : .callsRoutine
         let kind: Classification = statement.classification
         return (!kind.classes.isDisjoint(with: Self.definingClasses) || !kind.sessionFacts.isDisjoint(with: hidingFacts))
-            && !statement.isCheckedForDDL && statement.statement.form.executesStatement && environment.sharedState.pendingDDL != nil
+            && !statement.isCheckedForDDL && statement.statement.form.executesStatement
     }
 
     /// Calls `done` with the statement to run, unless the lease ends first.
     func record(
-        _ statement: LocalStatement, _ lease: ConnectionLease, mode: LexicalMode, done: @escaping (Result<LocalStatement, ReplyError>) -> Void
+        _ statement: LocalStatement, _ lease: ConnectionLease, user: String?, mode: LexicalMode,
+        done: @escaping (Result<LocalStatement, ReplyError>) -> Void
     ) {
         var checked: LocalStatement = statement
         checked.isCheckedForDDL = true
         mayDefine(statement.statement, in: lease.connection.session.database, mode: mode) { mayDefine in
             guard lease.isActive else { return }
-            guard mayDefine, let pending = environment.sharedState.pendingDDL else { return done(.success(checked)) }
-            pending.begin(on: environment.loop) { result in
-                guard lease.isActive else { return }
-                checked.pendingDDL = try? result.get()
-                done(result.map { _ in checked }.mapError { ReplyError(.notReady, "this was not run, because the node cannot record it: \($0)") })
+            guard mayDefine else { return done(.success(checked)) }
+            checked.mayDefine = true
+            readAccounts(statement.statement, lease, user: user, mode: mode) { accounts in
+                checked.accounts = accounts
+                if lease.isActive { markPending(checked, lease, done) }
             }
         }
+    }
+
+    private func markPending(_ statement: LocalStatement, _ lease: ConnectionLease, _ done: @escaping (Result<LocalStatement, ReplyError>) -> Void) {
+        guard let pending = environment.sharedState.pendingDDL else { return done(.success(statement)) }
+        pending.begin(on: environment.loop) { result in
+            guard lease.isActive else { return }
+            var marked: LocalStatement = statement
+            marked.pendingDDL = try? result.get()
+            done(result.map { _ in marked }.mapError { ReplyError(.notReady, "this was not run, because the node cannot record it: \($0)") })
+        }
+    }
+
+    /// - Parameter user: the name with which the session has logged in, which CURRENT_USER stands for.
+    private func readAccounts(
+        _ statement: Statement, _ lease: ConnectionLease, user: String?, mode: LexicalMode, done: @escaping (AccountChanges?) -> Void
+    ) {
+        guard LoggedStatement(statement.sql, database: "", mode: mode).kind != .accounts else {
+            let named: [String] = AccountNames.candidates(in: statement.sql, mode: mode).map { SQLText.hexLiteral($0, in: lease.connection.charset) }
+            return AccountChanges.read(of: named + ["''", "'PUBLIC'", SQLText.hexLiteral(Array((user ?? "").utf8))], environment, done: done)
+        }
+        let kind: Classification = statement.classification
+        guard !kind.classes.contains(.accounts) else { return AccountChanges.read(of: nil, environment, done: done) }
+        guard kind.sessionFacts.contains(.callsRoutine) else { return done(nil) }
+        environment.check(statement.mentions(in: lease.connection.session.database, mode: mode), reaches: .changesAccounts, along: .routines) {
+            $0 == false ? done(nil) : AccountChanges.read(of: nil, environment, done: done)
+        }
+    }
+
+    /// An error does not prove that nothing has changed. Definitions are compared with the slaves', and changed accounts are replicated.
+    func statementFailed(_ statement: LocalStatement, _ error: DatabaseError, _ lease: ConnectionLease, mode: LexicalMode, done: @escaping () -> Void) {
+        let database: String = String(decoding: lease.connection.session.database ?? [], as: UTF8.self)
+        var scopes: [DefinitionScope] = DefinitionScope.changed(
+            by: statement.statement.sql, database: database, mode: mode, isUTF8: lease.connection.charset.hasPrefix("utf8"))
+        // The node watches the files of a private database, which show what a routine has changed.
+        if statement.classification.mayRunProgram, environment.settings.database.mode == .external { scopes = DefinitionScope.everything }
+        environment.sharedState.schema.definitionChanges.record(scopes.filter { !$0.isOfRows })
+        guard let accounts = statement.accounts, !error.lostConnection else { return done() }
+        accounts.replicate(done: done)
     }
 
     private func mayDefine(_ statement: Statement, in database: [UInt8]?, mode: LexicalMode, _ done: @escaping (Bool) -> Void) {

@@ -20,9 +20,12 @@ struct LocalStatement {
     /// Whether an `UNLOCK TABLES` is sent right behind the statement.
     var runsUnderLock: Bool = false
     var hasPassedFailoverChecks: Bool = false
-    /// Whether `DDLRecorder` has examined the statement, and the record that it has made, if any.
+    /// Whether `DDLRecorder` has examined the statement, what it has found, and the record that it has made, if any.
     var isCheckedForDDL: Bool = false
+    var mayDefine: Bool = false
     var pendingDDL: PendingDDL.Entry?
+    /// The accounts that the statement may change, as they were before it.
+    var accounts: AccountChanges?
     /// It is nil until `CallersCountCheck` has run.
     var countsReadByRoutines: EarlierCounts?
     /// The SET that undoes the statement's pinned values.

@@ -334,7 +334,8 @@ final class SessionConnection {
         if let ticket = poolTicket.take() { environment.pool.cancel(ticket) }
         guard let lease else { return closePinnedConnection() }
         let connection = lease.connection
-        let mayCommit = lease.mayCommit && !connection.upload.isActive && (environment.commitsWaitForQuorum || connection.transaction != nil)
+        let mustNotBeKilled: Bool = environment.commitsWaitForQuorum || connection.transaction != nil || lease.mayDefine
+        let mayCommit = lease.mayCommit && !connection.upload.isActive && mustNotBeKilled
         if !mayCommit || lease.replyStream?.isReadQuery == true { environment.pool.kill(connection.connectionID) }
         guard !mayCommit else { return orphanRunningCommit() }
         discardWithSessionState(connection)

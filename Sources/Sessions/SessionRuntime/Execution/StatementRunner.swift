@@ -43,7 +43,7 @@ struct StatementRunner {
         if let text = statement.classification.dynamicText { return resolveDynamicSQL(text, statement, lease) }
         let recorder: DDLRecorder = DDLRecorder(environment: environment)
         if recorder.isNeeded(for: statement, mayHaveRoutineState: inPlace(&scope.localState) { $0.mayHaveRoutineState }) {
-            return recorder.record(statement, lease, mode: connections.lexicalMode) { result in
+            return recorder.record(statement, lease, user: scope.identity.account?.user, mode: connections.lexicalMode) { result in
                 do throws(ReplyError) { run(try result.get(), lease) } catch { refuse(statement, error) }
             }
         }
@@ -215,8 +215,9 @@ struct StatementRunner {
         if environment.role == .master, scope.state.isDriverClient { prepared.unpinSQL = pinValues(of: statement, on: connection) }
         let probe: InsertIDProbe? = prepared.unpinSQL == nil ? connections.makeInsertIDProbe(for: statement.statement) : nil
         if let entry = statement.pendingDDL { lease.pendingDDL = entry }
+        lease.mayDefine = statement.mayDefine
         let stream: ReplyStream = awaitReply(to: prepared, lease, probe)
-        if statement.pendingDDL != nil, let attempts = DDLAttempts(prepared, lease, stream, scope, mode: connections.lexicalMode) {
+        if statement.mayDefine, let attempts = DDLAttempts(prepared, lease, stream, scope, mode: connections.lexicalMode) {
             return attempts.begin()
         }
         connection.execute(statement.statement.sql, as: statement.statement.form, stream)
@@ -254,6 +255,13 @@ struct StatementRunner {
     }
 
     private func replyEnded(_ statement: LocalStatement, _ end: ReplyStream.End, _ stream: ReplyStream, _ lease: ConnectionLease) {
+        if statement.mayDefine, case .failure(let error) = end {
+            var examined: LocalStatement = statement
+            examined.mayDefine = false
+            return DDLRecorder(environment: environment).statementFailed(statement, error, lease, mode: connections.lexicalMode) {
+                replyEnded(examined, end, stream, lease)
+            }
+        }
         if lease.pendingDDL != nil { DDLRecorder(environment: environment).replyEnded(end, lease) }
         if let gtid = stream.gtid { DDLRecorder(environment: environment).expectInSchema(statement.classification, gtid) }
         let held: HeldResults? = stream.takeHeldResults()

@@ -19,6 +19,7 @@ package enum NondeterminismReason: Hashable, Sendable, CaseIterable {
     case innoDBStatisticsWrite
     case quotedRole
     case currentRole
+    case roleOfCurrentUser
     case replacesReferencedDatabase
 
     /// The error message: the reason, a semicolon, and what to do instead.
@@ -66,6 +67,7 @@ package enum NondeterminismReason: Hashable, Sendable, CaseIterable {
             "the server does not escape quotes and backslashes when it writes SET DEFAULT ROLE to the binlog, so other nodes cannot parse "
                 + "it; use a name without them"
         case .currentRole: "other nodes do not know this session's role; name the role"
+        case .roleOfCurrentUser: "the server does not tell other nodes whose role this is; name the account in place of CURRENT_USER"
         case .replacesReferencedDatabase:
             "foreign keys refer to tables in this database, so the server can fail halfway without logging which tables it dropped; use "
                 + "DROP DATABASE, then CREATE DATABASE"
@@ -95,6 +97,7 @@ package enum NondeterminismReason: Hashable, Sendable, CaseIterable {
         case .innoDBStatisticsWrite: "changes to `mysql.innodb_table_stats`, `mysql.innodb_index_stats`"
         case .quotedRole: "`SET DEFAULT ROLE` with a quote or backslash in a name"
         case .currentRole: "`CREATE ROLE … WITH ADMIN CURRENT_ROLE`"
+        case .roleOfCurrentUser: "`GRANT role TO CURRENT_USER`, `REVOKE role FROM CURRENT_USER`"
         case .replacesReferencedDatabase: "`CREATE OR REPLACE DATABASE` of a database with tables that foreign keys refer to"
         }
     }

@@ -48,5 +48,16 @@ extension StatementParser {
         }
     }
 
+    /// The server logs the session's account with every account statement, except one that grants or revokes a role.
+    mutating func analyzeRoleGrant() throws(ClassificationError.Reason) {
+        var words: Set<String> = []
+        var ahead: StatementParser = self
+        while !ahead.isAtStatementEnd {
+            if ahead.token.kind == .word { words.insert(String(decoding: ahead.lexer.text[ahead.token.range].map(lowercased), as: UTF8.self)) }
+            try ahead.advance()
+        }
+        if words.contains("current_user"), words.isDisjoint(with: ["on", "all"]) { result.determinism.addReason(.roleOfCurrentUser) }
+    }
+
     private static let currentRole = Array("current_role".utf8)
 }

@@ -21,6 +21,11 @@ package struct LoggedStatement: Sendable {
         package let database: String
         /// Nil if the statement concerns the whole database.
         package let table: String?
+
+        package init(database: String, table: String?) {
+            self.database = database
+            self.table = table
+        }
     }
 
     /// Views and sequences count as tables.
@@ -150,6 +155,15 @@ package struct LoggedStatement: Sendable {
             return effect.verbs.contains("drop") ? (.database, objects) : nil
         default: return (.table, named)
         }
+    }
+
+    /// The names that an event has before and after the statement. It is nil unless the statement defines an event.
+    package var eventNames: [Object]? {
+        let indices: [Int] = tokens.topLevelIndices(start..<tokens.elements.count)
+        guard kind == .definition, let type = indices.first(where: { Self.objectTypes.contains(tokens.word($0)) }), tokens.word(type) == "event"
+        else { return nil }
+        let renaming: Int? = indices.prefix { tokens.word($0) != "do" }.first { tokens.hasWords("rename", "to", at: $0) }
+        return tables(from: type + 1) + (renaming.map { tables(from: $0 + 2) } ?? [])
     }
 
     /// Whether DDL may make a sequence out of something else. `SEQUENCE=1` is also an option of a table.

@@ -1,7 +1,9 @@
 extension StatementParser {
     mutating func parseAdminStatement(_ keyword: Keyword) throws(ClassificationError.Reason) {
         switch keyword {
-        case .grant, .revoke: try parseAccountStatement()
+        case .grant, .revoke:
+            try analyzeRoleGrant()
+            try parseAccountStatement()
         case .flush: try parseFlush()
         case .kill: try parseKill()
         case .cache: try recordAndScanRest(.serverAdministration, .implicitlyCommits)

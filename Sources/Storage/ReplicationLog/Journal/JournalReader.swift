@@ -54,8 +54,11 @@ package final class JournalReader: @unchecked Sendable {
     private var splitter: RowStatementSplitter = RowStatementSplitter()
     /// The replica's current file name, which a heartbeat must contain.
     package private(set) var fileName = ""
-    /// Set for the slave's own database. Change it only between reads.
+    /// These two are set for the slave's own database. Change them only between reads.
     package var planner: ApplyPlanner?
+    package var shapeGate: ShapeGate?
+    /// The transaction at which the last read stopped, because the gate has not let it pass.
+    package private(set) var shapeCheck: ShapeCheck?
     /// The transaction at which the last read stopped, because the planner has no approval for it.
     package private(set) var unapprovedChange: BulkChange?
 
@@ -95,7 +98,10 @@ package final class JournalReader: @unchecked Sendable {
 
     private func isHeldBack(by limit: UInt64) -> Bool {
         guard let sequenceBeyondLimit else { return false }
-        return sequenceBeyondLimit > limit || unapprovedChange != nil && sequenceBeyondLimit > planner?.options.approvedSequence ?? .max
+        let approvedSequence: UInt64 = planner?.options.approvedSequence ?? .max
+        let awaitsApproval: Bool = unapprovedChange != nil && sequenceBeyondLimit > approvedSequence
+        let awaitsShapeCheck: Bool = shapeCheck != nil && shapeGate?.isWaiting == true
+        return sequenceBeyondLimit > limit || awaitsApproval || awaitsShapeCheck
     }
 
     /// Returns about one chunk of the next events, which may end inside a large event. Empty if there is nothing more to read.
@@ -103,6 +109,7 @@ package final class JournalReader: @unchecked Sendable {
         var out: [UInt8] = []
         sequenceBeyondLimit = nil
         unapprovedChange = nil
+        shapeCheck = nil
         if segment == nil {
             guard let first = index.segment(after: position) else { throw .positionNotInJournal(position) }
             try openSegment(first, &out)
@@ -126,6 +133,7 @@ package final class JournalReader: @unchecked Sendable {
         if isHeldBack(by: limit) { return nil }
         sequenceBeyondLimit = nil
         unapprovedChange = nil
+        shapeCheck = nil
         guard let segment, let now = index.segment(number: segment.number), offset < now.sizeBytes else { return nil }
         var out: [UInt8] = []
         do { try readEvents(upTo: now.sizeBytes, limit, mayWait: false, &out) } catch { return nil }
@@ -187,7 +195,13 @@ package final class JournalReader: @unchecked Sendable {
                     sequenceBeyondLimit = first.gtid.sequence
                     break
                 }
-                let step = try plan(header, first, at: at, upTo: end, limit, mayWait: mayWait, &out)
+                let passedLimit: UInt64 = try examineShapes(from: first, at: at, upTo: end, limit, mayWait: mayWait)
+                guard first.gtid.sequence <= passedLimit else {
+                    shapeCheck = shapeGate?.pendingCheck
+                    if shapeCheck != nil { sequenceBeyondLimit = first.gtid.sequence }
+                    break
+                }
+                let step = try plan(header, first, at: at, upTo: end, passedLimit, mayWait: mayWait, &out)
                 if case .merged(let last, let count) = step {
                     position = Position(last)
                     isSkippingTransaction = false
@@ -222,7 +236,7 @@ package final class JournalReader: @unchecked Sendable {
     }
 
     private func recordSchemaChanges(_ event: UnsafeRawBufferPointer) {
-        for scope in SchemaScope.changed(by: event) { schemaChanges.append((position.sequence, scope)) }
+        for scope in StatementEvent(event)?.schemaScopes ?? [] { schemaChanges.append((position.sequence, scope)) }
     }
 
     /// Returns the type of the event at this offset from the buffer's start, even if the buffer ends before it.
@@ -271,6 +285,25 @@ package final class JournalReader: @unchecked Sendable {
         do throws(BinlogError) { return try result.get() } catch { throw .damaged(fileName, error) }
     }
 
+    /// Shows the gate the transactions from offset `start` of the buffer on. Returns the last sequence number that may be sent.
+    private func examineShapes(
+        from first: GTIDEvent, at start: Int, upTo end: Int, _ limit: UInt64, mayWait: Bool
+    ) throws(JournalReadProblem) -> UInt64 {
+        guard var gate = shapeGate.take() else { return limit }
+        defer { shapeGate = gate }
+        guard first.gtid.sequence > gate.passedSequence else { return min(limit, gate.passedSequence) }
+        gate.beginScan()
+        var next: Int? = Self.visitEvents(in: buffer[start...]) { gate.examine($1, $0, upTo: limit) }.map { offset + start + $0 }
+        // The buffer cannot hold a transaction that begins at its start and is still undecided.
+        if let rest = next, start == 0, mayWait, gate.passedSequence < first.gtid.sequence {
+            next = try readAhead(from: rest, upTo: end) { header, event in
+                event.map { gate.examine($0, header, upTo: first.gtid.sequence) } ?? true
+            }
+        }
+        if next == end { gate.endTransaction() }
+        return min(limit, gate.passedSequence)
+    }
+
     /// Asks the planner about the transaction that begins at offset `start` of the buffer.
     private func plan(
         _ header: EventHeader, _ first: GTIDEvent, at start: Int, upTo end: Int, _ limit: UInt64, mayWait: Bool, _ out: inout [UInt8]
@@ -292,25 +325,44 @@ package final class JournalReader: @unchecked Sendable {
 
     /// Reads ahead to the next transaction. It skips events that are larger than a chunk, each of which has only one row.
     private func countRows(_ rows: inout ChangedRows, from start: Int, upTo end: Int) throws(JournalReadProblem) {
-        var next: Int? = start
-        while let offset = next, offset < end {
+        _ = try readAhead(from: start, upTo: end) { header, event in
+            guard header.type != .gtid else { return false }
+            if let event { rows.add(event, header.type) } else { rows.skip(header.type) }
+            return true
+        }
+    }
+
+    /// Visits the file's events until `visit` returns false, and then returns nil. An event that is larger than a chunk has no bytes.
+    private func readAhead(
+        from start: Int, upTo end: Int, visit: (EventHeader, UnsafeRawBufferPointer?) -> Bool
+    ) throws(JournalReadProblem) -> Int? {
+        var next: Int = start
+        while next < end {
             let chunk: [UInt8]
-            do throws(SystemError) { chunk = try FileIO.read(descriptor, from: offset, count: min(Self.chunkBytes, end - offset)) } catch {
+            do throws(SystemError) { chunk = try FileIO.read(descriptor, from: next, count: min(Self.chunkBytes, end - next)) } catch {
                 throw .system(fileName, error)
             }
-            next = chunk.withUnsafeBytes { bytes in
-                var at = 0
-                while let header = EventHeader(UnsafeRawBufferPointer(rebasing: bytes[at...])) {
-                    guard header.type != .gtid, header.eventBytes >= EventHeader.byteCount else { return nil }
-                    guard header.eventBytes <= bytes.count - at else {
-                        if at == 0 { rows.skip(header.type) }
-                        return offset + (at == 0 ? header.eventBytes : at)
-                    }
-                    rows.add(UnsafeRawBufferPointer(rebasing: bytes[at..<(at + header.eventBytes)]), header.type)
-                    at += header.eventBytes
-                }
-                return at == 0 ? nil : offset + at
+            guard let count = Self.visitEvents(in: chunk[...], visit) else { return nil }
+            next += count
+            guard count == 0 else { continue }
+            guard let header = chunk.withUnsafeBytes(EventHeader.init), header.eventBytes > chunk.count, header.eventBytes <= end - next else {
+                throw .damaged(fileName, .truncated)
             }
+            guard visit(header, nil) else { return nil }
+            next += header.eventBytes
+        }
+        return next
+    }
+
+    /// Visits the complete events at the start of the bytes. Returns their length, or nil if `visit` has returned false.
+    private static func visitEvents(in events: ArraySlice<UInt8>, _ visit: (EventHeader, UnsafeRawBufferPointer) -> Bool) -> Int? {
+        events.withUnsafeBytes { bytes in
+            var rest: UnsafeRawBufferPointer = bytes
+            while let header = EventHeader(rest), header.eventBytes >= EventHeader.byteCount, header.eventBytes <= rest.count {
+                guard visit(header, UnsafeRawBufferPointer(rebasing: rest[..<header.eventBytes])) else { return nil }
+                rest = UnsafeRawBufferPointer(rebasing: rest[header.eventBytes...])
+            }
+            return bytes.count - rest.count
         }
     }
 

@@ -133,8 +133,10 @@ import SystemIO
         let step = try groupTracker.received(event)
         let isWhole = EventHeader(event)?.eventBytes == event.count
         if !isWhole { largeEventHandling = .leftOut }
-        if consumer?.reportsDDL == true, case let scopes = SchemaScope.changed(by: event), !scopes.isEmpty {
-            replicationLog.database.schema.invalidate(scopes)
+        if consumer?.reportsDDL == true, let statement = StatementEvent(event) {
+            let scopes: [SchemaScope] = statement.schemaScopes
+            if !scopes.isEmpty { replicationLog.database.schema.invalidate(scopes) }
+            replicationLog.database.schema.shared.definitionChanges.record(statement.definitionScopes)
         }
         if let again = skipIfAlreadyRead(step, wantsAck) { return again }
         switch step {

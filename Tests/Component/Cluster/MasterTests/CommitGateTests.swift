@@ -36,6 +36,7 @@ import TextProtocol
         func closeForwardedSessions(_ id: NodeID) {}
         func replicateMemoryTables() {}
         func checkMasterFitness() {}
+        var divergedNodes: Set<NodeID> { [] }
         var verificationText: String { "" }
     }
 

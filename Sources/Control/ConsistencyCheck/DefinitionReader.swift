@@ -1,0 +1,144 @@
+import ClusterModel
+import Digests
+import EventLoop
+import LocalDatabase
+import MariaDBConnector
+import NodeCore
+import SchemaCatalog
+import TableChecksums
+
+/// Reads the digests of this node's definitions and accounts.
+@LoopActor final class DefinitionReader {
+    private typealias Entry = DefinitionPage.Entry
+
+    private static let tablesPerPage: Int = 100
+    private static let objectsPerPage: Int = 500
+    private static let catchUpMsMax: Int = 5000
+    private static let lockedError: UInt32 = 1205
+    /// The database or the table does not exist.
+    private static let missingErrors: Set<UInt32> = [1049, 1146]
+    private static let runningSQL: String = """
+        SELECT DB, LEFT(INFO, 65536) FROM information_schema.PROCESSLIST WHERE ID <> CONNECTION_ID() \
+        AND INFO RLIKE '(?i)\\\\b(create|alter|drop|rename|grant|revoke|password|role)\\\\b'
+        """
+
+    private let context: NodeContext
+    /// It is not logged, because the first use of a MEMORY table would otherwise write to a slave's binlog.
+    private let connection: ControlConnection
+
+    init(_ context: NodeContext) {
+        self.context = context
+        connection = ControlConnection(context.loop, isLogged: false)
+        connection.setTarget(context.adminTarget)
+        context.database.control.linkedConnections.append(connection)
+    }
+
+    private var changes: DefinitionChanges { context.database.schema.shared.definitionChanges }
+
+    func read(_ start: DefinitionPage.Start, isPortable: Bool, atLeast sequence: UInt64) async throws(VerifyError) -> DefinitionReply {
+        try await awaitApplied(sequence)
+        var reply: DefinitionReply = DefinitionReply(cursor: changes.cursor)
+        do throws(DatabaseError) { reply.page = try await readPage(start, isPortable: isPortable) } catch { throw Self.failure(error) }
+        return reply
+    }
+
+    /// DDL takes effect before it is logged. Any that the page shows is therefore either still running, or within the position that is read last.
+    func readReference(_ start: DefinitionPage.Start, isPortable: Bool) async throws(VerifyError) -> DefinitionReply {
+        var reply: DefinitionReply = try await read(start, isPortable: isPortable, atLeast: 0)
+        do throws(DatabaseError) {
+            let running: [[String?]] = try await connection.result(of: Self.runningSQL).rows
+            let changing: [DefinitionScope] = running.flatMap { DefinitionScope.changed(byRunning: $0[1] ?? "", database: $0[0] ?? "") }
+            reply.changedScopes = changing.filter(start.scope.overlaps)
+            reply.sequence = Position(list: try await connection.result(of: "SELECT @@GLOBAL.gtid_binlog_pos").firstField ?? "")?.sequence ?? 0
+        } catch {
+            throw Self.failure(error)
+        }
+        return reply
+    }
+
+    private static func failure(_ error: DatabaseError) -> VerifyError {
+        if error.lostConnection { return .nodeLost("its database: \(error)") }
+        return error.number == lockedError ? .schemaChanged(error.messageText) : .failed(ServerMessageRedactor.withoutValues("\(error)"))
+    }
+
+    private func awaitApplied(_ sequence: UInt64) async throws(VerifyError) {
+        guard context.appliedPosition.value.sequence < sequence else { return }
+        let answer: OneShotResult<Bool> = OneShotResult()
+        let position: Position = Position(GTID(domain: 0, server: 0, sequence: sequence))
+        _ = context.appliedPosition.wait(for: position, milliseconds: Self.catchUpMsMax, on: context.loop) { answer.resolve(.success($0)) }
+        guard try await answer.value() else { throw .catchUpTimedOut("it has not applied transaction \(sequence) yet") }
+    }
+
+    // MARK: Pages
+
+    private func readPage(_ start: DefinitionPage.Start, isPortable: Bool) async throws(DatabaseError) -> DefinitionPage {
+        var page: DefinitionPage = DefinitionPage()
+        page.version = try await connection.result(of: "SELECT SUBSTRING_INDEX(VERSION(), '-', 1)").firstField ?? ""
+        page.isComparable = start.scope.kind != .accounts || context.database.isPrivate
+        guard page.isComparable else { return page }
+        let isAfterStart: (DefinitionName) -> Bool = { name in start.after.map { name > $0 } ?? true }
+        guard start.scope.kind == .tables, let database = start.scope.database else {
+            let rows: [[String?]] = try await query(DefinitionQueries.selectDigests(in: start.scope, isPortable: isPortable))
+            let entries: [Entry] = rows.compactMap(Self.entry).filter { isAfterStart($0.name) }.sorted { $0.name < $1.name }
+            page.entries = Array(entries.prefix(Self.objectsPerPage))
+            page.end = entries.count > Self.objectsPerPage ? page.entries.last?.name : nil
+            return page
+        }
+        let rows: [[String?]] = try await query(DefinitionQueries.selectTableNames(in: start.scope))
+        let names: [DefinitionName] = rows.map { DefinitionName(.table, database: database, name: $0[0] ?? "") }.filter(isAfterStart).sorted()
+        for name in names.prefix(Self.tablesPerPage) {
+            if let entry = try await readTable(name, isPortable: isPortable) { page.entries.append(entry) }
+        }
+        page.end = names.count > Self.tablesPerPage ? names[Self.tablesPerPage - 1] : nil
+        return page
+    }
+
+    private static func entry(_ row: [String?]) -> Entry? {
+        guard let kind = DefinitionName.Kind(rawValue: row[0] ?? "") else { return nil }
+        let name: DefinitionName = DefinitionName(kind, database: row[1] ?? "", name: row[2] ?? "")
+        return Entry(name, digest: row[3] ?? "", trait: row[4].flatMap(Entry.Trait.init))
+    }
+
+    /// Returns nil if the table has been dropped.
+    private func readTable(_ name: DefinitionName, isPortable: Bool) async throws(DatabaseError) -> Entry? {
+        let table: ObjectName = ObjectName(database: name.database, name: name.name)
+        do throws(DatabaseError) {
+            var text: String = try await showCreate("TABLE", table)
+            let isDependent: Bool = !text.hasPrefix("CREATE TABLE") || text.contains(" REFERENCES ")
+            if isPortable {
+                text = try await describe(table)
+            } else if text.hasSuffix(" SEQUENCE=1") {
+                text = try await showCreate("SEQUENCE", table)
+            }
+            let digest: [UInt8] = Digests.sha1(Array(DefinitionQueries.comparablePart(of: text).utf8))
+            return Entry(name, digest: Digests.hex(digest), trait: isDependent ? .dependent : nil)
+        } catch {
+            guard !error.lostConnection else { throw error }
+            return Self.missingErrors.contains(error.number)
+                ? nil : Entry(name, digest: "", trait: error.number == Self.lockedError ? .locked : .unreadable)
+        }
+    }
+
+    private func showCreate(_ kind: String, _ table: ObjectName) async throws(DatabaseError) -> String {
+        try await connection.result(of: DefinitionQueries.settingsSQL + "SHOW CREATE \(kind) \(table.quoted)").rows.first?[1] ?? ""
+    }
+
+    private func describe(_ table: ObjectName) async throws(DatabaseError) -> String {
+        let description: TableQuery = TableQuery(table, [.columns, .indexes])
+        var results: [[[String?]]] = []
+        for sql in description.statements { results.append(try await query(sql)) }
+        return description.tables(in: results).first.map(DefinitionQueries.portablePart) ?? ""
+    }
+
+    /// `information_schema` skips a locked table with a warning, which this turns into the error.
+    private func query(_ sql: String) async throws(DatabaseError) -> [[String?]] {
+        var rows: Result<SmallResult, DatabaseError> = .failure(.closed)
+        // Both statements are queued at once, so that none of another request comes between them.
+        connection.query(DefinitionQueries.settingsSQL + sql) { rows = $0 }
+        let warnings: [[String?]] = try await connection.result(of: "SHOW WARNINGS").rows
+        guard !warnings.contains(where: { $0[1] == "\(Self.lockedError)" }) else {
+            throw DatabaseError(number: Self.lockedError, state: "HY000", message: Array("a table is locked".utf8))
+        }
+        return try rows.get().rows
+    }
+}

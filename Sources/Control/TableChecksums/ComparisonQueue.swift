@@ -1,0 +1,53 @@
+import SchemaCatalog
+
+/// The pages of definitions that the master still has to compare with one slave.
+///
+/// Named objects come first, so that a comparison of everything delays no report about the latest DDL.
+package struct ComparisonQueue: Sendable {
+    private struct Item {
+        let start: DefinitionPage.Start
+        /// The slave must have applied the log up to here, or it would merely be behind.
+        let sequence: UInt64
+        let notBeforeMs: Int
+    }
+
+    package static let retryMs: Int = 1000
+    private static let itemCountMax: Int = 50_000
+
+    private var narrow: [Item] = []
+    private var wide: [Item] = []
+    private var queued: Set<DefinitionPage.Start> = []
+
+    package init() {}
+
+    package var isEmpty: Bool { queued.isEmpty }
+
+    /// - Parameter sequence: the end of the master's log now.
+    package mutating func add(_ starts: [DefinitionPage.Start], sequence: UInt64, notBeforeMs: Int = .min) {
+        guard queued.count < Self.itemCountMax else {
+            self = ComparisonQueue()
+            return add(DefinitionScope.everything.map { DefinitionPage.Start($0) }, sequence: sequence)
+        }
+        for start in starts where queued.insert(start).inserted {
+            let item: Item = Item(start: start, sequence: sequence, notBeforeMs: notBeforeMs)
+            let isWide: Bool = start.scope.name == nil && [.tables, .triggers].contains(start.scope.kind)
+            if isWide { wide.append(item) } else { narrow.append(item) }
+        }
+    }
+
+    package func hasWork(applied: UInt64, nowMs: Int) -> Bool {
+        [narrow, wide].contains { Self.firstDue(in: $0, applied: applied, nowMs: nowMs) != nil }
+    }
+
+    /// - Parameter applied: the sequence number that the slave has applied.
+    package mutating func takeNext(applied: UInt64, nowMs: Int) -> DefinitionPage.Start? {
+        let item: Item? =
+            Self.firstDue(in: narrow, applied: applied, nowMs: nowMs).map { narrow.remove(at: $0) }
+            ?? Self.firstDue(in: wide, applied: applied, nowMs: nowMs).map { wide.remove(at: $0) }
+        return item.flatMap { queued.remove($0.start) }
+    }
+
+    private static func firstDue(in items: [Item], applied: UInt64, nowMs: Int) -> Int? {
+        items.firstIndex { $0.sequence <= applied && $0.notBeforeMs <= nowMs }
+    }
+}

@@ -1,0 +1,142 @@
+import ClusterHarness
+import Testing
+
+extension ClusterTier {
+    /// Differences that the cluster finds without being asked. Root makes them on a database's socket, outside the log.
+    @Suite struct DifferenceTests {
+        private static let schema = [
+            "CREATE TABLE customer (id INT PRIMARY KEY, points INT, balance INT)", "INSERT INTO customer VALUES (1, 2, 3)",
+            "CREATE TABLE `größe` (id INT PRIMARY KEY)", "CREATE VIEW v AS SELECT id FROM customer",
+            "CREATE TRIGGER g BEFORE INSERT ON customer FOR EACH ROW SET NEW.id = NEW.id", "CREATE PROCEDURE p() SELECT 1",
+            "CREATE EVENT e ON SCHEDULE EVERY 1 YEAR STARTS '2037-01-01' DO DO 1", "CREATE USER clerk IDENTIFIED BY 'a'", "CREATE ROLE reader",
+        ]
+
+        private func waitUntilCompared(_ cluster: Cluster) throws {
+            let master = try cluster.waitForLeader()
+            try waitUntil("all is compared") { try master.status("verify.definitions") == "current" }
+        }
+
+        private func waitUntilWell(_ cluster: Cluster) throws {
+            try waitUntil("all is well", within: 90) { cluster.nodes.allSatisfy { $0.health?.hasPrefix("All is well") == true } }
+        }
+
+        @Test func `each kind of object is reported within ten seconds, until it is equal again`() throws {
+            let changes = [
+                ("ALTER TABLE `größe` COMMENT 'x'", "ALTER TABLE `größe` COMMENT ''", "table d.größe"),
+                ("RENAME TABLE v TO w", "RENAME TABLE w TO v", "table d.v, table d.w"),
+                ("CREATE TRIGGER h AFTER DELETE ON customer FOR EACH ROW DO 1", "DROP TRIGGER h", "trigger d.`h` ON `customer`"),
+                ("ALTER PROCEDURE p SQL SECURITY INVOKER", "ALTER PROCEDURE p SQL SECURITY DEFINER", "procedure d.p"),
+                ("CREATE EVENT f ON SCHEDULE EVERY 1 YEAR DISABLE DO DO 1", "DROP EVENT f", "event d.f"),
+                ("GRANT SELECT (id) ON d.customer TO reader", "REVOKE SELECT (id) ON d.customer FROM reader", "account reader"),
+                ("ALTER USER clerk IDENTIFIED BY 'b'", "ALTER USER clerk IDENTIFIED BY 'a'", "account clerk@%"),
+                ("CREATE DATABASE extra", "DROP DATABASE extra", "database extra"),
+            ]
+            try Cluster.runWithSchema(Self.schema) { cluster in
+                try waitUntilCompared(cluster)
+                try waitUntilWell(cluster)
+                for (change, undo, object) in changes {
+                    try cluster.slave(1).root("SET NAMES utf8mb4, sql_log_bin = 0; USE d; \(change)")
+                    try waitUntil("\(object) is reported", within: 10) { cluster.master.health?.contains("node 2 (\(object)); run .rebuild") == true }
+                    try cluster.slave(1).root("SET NAMES utf8mb4, sql_log_bin = 0; USE d; \(undo)")
+                    try waitUntilWell(cluster)
+                }
+            }
+        }
+
+        @Test func `a slave stores no row in a table of another shape, and rebuilds itself from the master`() throws {
+            try Cluster.runWithSchema(Self.schema) { cluster in
+                try cluster.master.root("SET sql_log_bin = 0; ALTER TABLE d.customer DROP points")
+                try cluster.master.connect().ok("INSERT INTO d.customer VALUES (2, 500)")
+                for slave in cluster.slaves {
+                    try waitUntil("\(slave.name) stops") { slave.logText.contains("table d.customer has 3 columns, but the logged rows have 2") }
+                    #expect(slave.mariadb("SELECT COUNT(*) FROM d.customer WHERE balance IS NULL").output != "1")
+                }
+                // The slaves still acknowledge.
+                try cluster.master.connect().ok("INSERT INTO d.customer VALUES (3, 600)")
+                try cluster.requireWellAndSameEverywhere()
+
+                // The slave has compared this table before, and no DDL in the log tells it to do so again.
+                try cluster.master.connect().ok("INSERT INTO d.customer VALUES (4, 700)")
+                try cluster.waitForSlaves()
+                try cluster.slave(1).root("SET sql_log_bin = 0; ALTER TABLE d.customer ADD bonus INT AFTER id")
+                try cluster.master.connect().ok("INSERT INTO d.customer SELECT seq, seq FROM d.seq_10_to_100000")
+                try waitUntil("it stops") { cluster.slave(1).logText.contains("table d.customer has 3 columns, but the logged rows have 2") }
+                try waitUntil("it is rebuilt again", within: 90) { try cluster.slave(1).status("rebuilds") == "2" }
+                try cluster.requireWellAndSameEverywhere()
+            }
+        }
+
+        @Test func `a slave that differs is no target of a switchover, and loses an election to an equal one`() throws {
+            try Cluster.runWithSchema(Self.schema) { cluster in
+                try waitUntil("all vote") { try cluster.nodes.allSatisfy { try $0.status("members") == "1=voter 2=voter 3=voter" } }
+                try cluster.slave(1).root("SET sql_log_bin = 0; DROP TRIGGER d.g; DROP USER clerk")
+                try waitUntil("it knows") { cluster.slave(1).health?.contains("trigger d.`g` ON `customer`, account clerk@%") == true }
+                let refusal = try cluster.master.connect().run(".switchover 2")
+                #expect(refusal.explanation.contains("it differs from this one; run .rebuild"))
+                let lines = try cluster.slave(2).connect().run(".verify").rows.filter { $0[4] == "differs" }.map { $0[1] }
+                #expect(lines == ["trigger d.`g` ON `customer`", "account clerk@%"])
+
+                try waitUntilCompared(cluster)
+                try cluster.waitForSlaves()
+                try cluster.replaceMaster()
+                #expect(try cluster.waitForLeader() === cluster.slave(2))
+                try cluster.slave(1).connect().ok(".rebuild")
+                try waitUntil("it is rebuilt", within: 60) { cluster.slave(1).logText.contains("the snapshot is in use") }
+                try waitUntilWell(cluster)
+            }
+        }
+
+        @Test func `DDL that gives each node other rows is followed by a comparison of that table`() throws {
+            let schema = [
+                "CREATE TABLE t (id INT PRIMARY KEY)", "INSERT INTO t VALUES (1)",
+                "CREATE PROCEDURE add_column(c TEXT) BEGIN SET @q = CONCAT('ALTER TABLE t ADD ', c); PREPARE q FROM @q; EXECUTE q; END",
+                "CREATE TABLE h (id INT PRIMARY KEY, v INT) WITH SYSTEM VERSIONING PARTITION BY SYSTEM_TIME LIMIT 10 PARTITIONS 5",
+                "INSERT INTO h SELECT seq, 0 FROM seq_1_to_100",
+            ]
+            try Cluster.runWithSchema(schema) { cluster in
+                let client = try Driver(cluster.master, database: "d")
+                try client.run("CALL add_column('token CHAR(36) DEFAULT (UUID())')")
+                try waitUntil("t is reported") { cluster.master.health?.contains("node 2 (d.t), node 3 (d.t)") == true }
+
+                // The master counts uncommitted rows when it chooses a partition of history, and the slaves never see those.
+                let other = try Driver(cluster.master, database: "d")
+                try other.run("BEGIN")
+                for id in 1...10 { try other.run("UPDATE h SET v = 1 WHERE id = \(id)") }
+                for id in 51...55 { try client.run("UPDATE h SET v = 2 WHERE id = \(id)") }
+                try other.run("ROLLBACK")
+                try client.run("ALTER TABLE h DROP PARTITION p0")
+                try waitUntil("h is reported") { cluster.master.health?.contains("node 2 (d.h, d.t)") == true }
+            }
+        }
+
+        @Test func `objects that keep changing, hidden columns and a lagging slave cause no report`() throws {
+            let schema = [
+                "CREATE TABLE hidden (id INT, t TEXT, u UUID, z TEXT COMPRESSED, g POINT, b BIT(3), v INT AS (id) VIRTUAL, UNIQUE (t)) WITH SYSTEM VERSIONING",
+                "CREATE TABLE heap (id INT PRIMARY KEY) ENGINE=MEMORY", "CREATE SEQUENCE s", "CREATE TABLE parent (id INT PRIMARY KEY)",
+                "CREATE TABLE child (id INT PRIMARY KEY, FOREIGN KEY (id) REFERENCES parent (id))", "CREATE VIEW v AS SELECT * FROM parent",
+            ]
+            let round = [
+                "CREATE TABLE x (id INT PRIMARY KEY)", "INSERT INTO x VALUES (NEXTVAL(s))", "ALTER TABLE x ADD n INT", "UPDATE x SET n = 1",
+                "CREATE TRIGGER g BEFORE INSERT ON x FOR EACH ROW DO 1", "CREATE PROCEDURE p() DO 1", "CREATE USER u", "GRANT SELECT ON d.x TO u",
+                "CREATE EVENT e ON SCHEDULE AT NOW() + INTERVAL 1 DAY DO DO 1", "RENAME TABLE parent TO moved", "ALTER TABLE child COMMENT 'a'",
+                "RENAME TABLE moved TO parent", "INSERT INTO hidden (id, t) VALUES (1, UUID())", "REPLACE INTO heap VALUES (1)", "DROP EVENT e",
+                "DROP USER u", "DROP PROCEDURE p", "DROP TABLE x",
+            ]
+            try Cluster.runWithSchema(schema, ["failover": #"{"mode": "automatic", "databaseTimeoutMs": 60000}"#]) { cluster in
+                let client = try Driver(cluster.master, database: "d")
+                let lock = try Driver(socket: cluster.slave(2).socket, user: "root")
+                let end = ContinuousClock.now + .seconds(8)
+                for number in 1... {
+                    guard ContinuousClock.now < end else { break }
+                    try lock.run(number % 8 < 4 ? "FLUSH TABLES WITH READ LOCK" : "UNLOCK TABLES")
+                    for sql in round { try client.run(sql) }
+                }
+                try lock.run("UNLOCK TABLES")
+                try cluster.waitForSlaves()
+                try waitUntilCompared(cluster)
+                try waitUntilWell(cluster)
+                for node in cluster.nodes { #expect(!node.logText.contains("a difference was found") && !node.logText.contains("another shape")) }
+            }
+        }
+    }
+}
