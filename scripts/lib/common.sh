@@ -57,6 +57,16 @@ build_debug() {
     sed -nE 's/^(\/[^:]*\.swift):[0-9:]+ (warning: |note: expanded code).*/\1/p' "$root/.build/build.log" | xargs -r -d '\n' touch -c
 }
 
+# usage: link_static_debug FILE   Links the objects of the debug build once more, with the Swift runtime, as a package needs it.
+link_static_debug() {
+    local libraries
+    read -r -a libraries <<<"$(pkg-config --libs zlib libxxhash openssl libmariadb libedit libzstd)"
+    build_debug ddbnode
+    # Objects that were compiled for the shared runtime do not name the parts of the static one.
+    swiftc -static-stdlib -o "$1" -Xlinker --defsym -Xlinker main=ddbnode_main "@$root/.build/debug/ddbnode.product/Objects.LinkFileList" \
+        "${libraries[@]}" -l_FoundationCShims -l_FoundationCollections -lswiftSynchronization || fail "the debug build cannot be linked statically"
+}
+
 # Builds the release binary, unless $DDBNODE names one.
 need_binary() {
     install_packages

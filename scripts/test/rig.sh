@@ -6,7 +6,7 @@ source "$(dirname "$0")/../lib/common.sh"
 
 usage() {
     cat <<TEXT
-usage: scripts/test/rig.sh [--long] [--server 11.8] [--release COMMIT] [scenario ...]
+usage: scripts/test/rig.sh [--long] [--server 11.8] [--release COMMIT | --unoptimized] [scenario ...]
 
 The short form:
   sandbox        statements that copy or rename files, mariadb-upgrade and the unit's limits; long: PAM
@@ -37,6 +37,7 @@ These run only if they are named:
 
   --server 11.8      uses machines with Debian 13 instead of Debian 12
   --release COMMIT   tests the packages of that commit instead of this checkout's
+  --unoptimized      packages the debug build, which spares the minutes of an optimized one
 
 It needs root, and the exit code is 77 without it. It keeps Debian roots in ~/.cache/ddbnode, and the logs of a failure in .build/rig-logs.
 
@@ -50,11 +51,12 @@ misused() { printf 'rig.sh: %s\n\n' "$1" >&2; usage >&2; exit 2; }
 
 short=(sandbox logins names mysqltest drivers replay faults restore)
 long=(sandbox logins names mysqltest drivers replay faults applications frameworks percona incidents restore hangs firewall operations upgrade keepalived distance)
-form=short suite=bookworm commit='' scenarios=()
+form=short suite=bookworm commit='' unoptimized='' scenarios=()
 while [ $# -gt 0 ]; do
     case $1 in
         -h | --help) usage; exit 0 ;;
         --long) form=long ;;
+        --unoptimized) unoptimized=yes ;;
         --server) [ "${2:-}" = 11.8 ] || misused "--server takes 11.8"; suite=trixie; shift ;;
         --release) [ -n "${2:-}" ] || misused "--release takes a commit"; commit=$2; shift ;;
         *) [[ " ${long[*]} lifetime sizes soak " == *" $1 "* ]] || misused "there is no scenario $1"; scenarios+=("$1") ;;
@@ -95,6 +97,10 @@ fi
 if [ -n "$commit" ]; then
     directory=$(python3 -B -c 'import sys, ScriptHarness.releases as r; print(r.release_packages(sys.argv[1]))' "$commit" | tail -n 1)
 else
+    if [ -n "$unoptimized" ]; then
+        export DDBNODE=$root/.build/ddbnode-static
+        link_static_debug "$DDBNODE"
+    fi
     "$root/scripts/package.sh" >/dev/null
     directory=$root/.build/package
 fi

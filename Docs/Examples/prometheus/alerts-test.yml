@@ -162,7 +162,7 @@ tests:
         eval_time: 15m
         exp_alerts:
           - exp_labels: {job: ddbnode, severity: critical}
-            exp_annotations: {summary: "A verification found nodes that differ; health in .status names the tables."}
+            exp_annotations: {summary: "A comparison found nodes that differ; health in .status names the objects."}
   - interval: 5s
     input_series:
       - {series: 'ddbnode_verify_incomplete{job="ddbnode",instance="a"}', values: 0+0x120 1+0x60}

@@ -95,7 +95,7 @@ groups:
       - alert: DdbnodeDataDiffers
         expr: max by (job) (ddbnode_data_differs) == 1
         labels: {severity: critical}
-        annotations: {summary: "A verification found nodes that differ; health in .status names the tables."}
+        annotations: {summary: "A comparison found nodes that differ; health in .status names the objects."}
       - alert: DdbnodeVerifyIncomplete
         expr: max by (job) (ddbnode_verify_incomplete) == 1
         labels: {severity: warning}

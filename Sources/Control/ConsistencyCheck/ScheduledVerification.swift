@@ -71,6 +71,8 @@ import TableChecksums
     private func collectRewrittenTables() {
         let schema: SharedSchema = context.database.schema.shared
         let slaves: Set<NodeID> = Set(context.membership.memberSet.members.filter { $0.kind != .witness }.map(\.id)).subtracting([context.id])
+        let run: UInt32 = schema.definitionChanges.cursor.run
+        if changeCursor?.run != run { changeCursor = DefinitionCursor(run: run, number: 0) }
         while changeCursor != schema.definitionChanges.cursor {
             let (scopes, next): ([DefinitionScope], DefinitionCursor) = schema.definitionChanges.changes(after: changeCursor)
             changeCursor = next

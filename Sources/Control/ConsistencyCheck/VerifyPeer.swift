@@ -16,7 +16,7 @@ import TableChecksums
         case .listNodes, .prepareSnapshot, .listTables, .readSchema, .pauseApplying, .snapshot, .snapshotAt, .endSnapshot, .findBoundary, .listRows,
             .definitions:
             (ChecksumSQL.chunkTimeoutSeconds + 30) * 1000
-        case .storeDifferences, .beginInBackground, .storeResult: connectTimeoutMs
+        case .storeDifferences, .beginInBackground, .storeResult, .includeHistory: connectTimeoutMs
         case .checksum(_, let range): ((range == .all ? ChecksumSQL.wholeTableTimeoutSeconds : ChecksumSQL.chunkTimeoutSeconds) + 30) * 1000
         }
     }

@@ -253,13 +253,17 @@ import TableChecksums
         case .skipped(let why): lines += same.map { ($0, nil, .skipped, why) }
         case .rows(let isKeyed):
             let (comparison, failed) = try await comparedRows(of: name, same, isKeyed: isKeyed)
+            let equal: [NodeID] = same.filter { failed[$0] == nil && comparison.differencesByNode[$0] == nil }
+            let otherHistory: Set<NodeID> = shape.kind == .versioned ? try await compareHistory(of: name, equal, isKeyed: isKeyed) : []
             // The first time that a table differs, compare it again in a new snapshot to rule out a transient difference.
-            if !comparison.differencesByNode.isEmpty, tablesToRecheck.insert(name).inserted { return false }
+            if !comparison.differencesByNode.isEmpty || !otherHistory.isEmpty, tablesToRecheck.insert(name).inserted { return false }
             for id in same {
                 if let why = failed[id] {
                     lines.append((id, comparison.rowsCompared, .unverified, why))
                 } else if let findings = comparison.differencesByNode[id], !findings.isEmpty {
                     lines.append((id, comparison.rowsCompared, .differs, findings.summary(shape.keyColumns)))
+                } else if otherHistory.contains(id) {
+                    lines.append((id, comparison.rowsCompared, .differs, "its history differs"))
                 } else {
                     lines.append((id, comparison.rowsCompared, .same, nil))
                 }
@@ -298,6 +302,33 @@ import TableChecksums
             if snapshots.isSnapshotExpired, action != .finished { try await renewSnapshot() }
         }
         throw .nodeLost("the verification was cancelled")
+    }
+
+    /// Returns the slaves that have other versions of a system-versioned table's rows. A node of release 0.4.0 takes no part.
+    private func compareHistory(of name: TableName, _ slaves: [NodeID], isKeyed: Bool) async throws(VerifyError) -> Set<NodeID> {
+        let master: NodeID = snapshots.masterID
+        let able: [NodeID] = await snapshots.sendToAll([master] + slaves, .includeHistory).compactMap { (try? $0.value.get()) == nil ? nil : $0.key }
+        guard able.contains(master), able.count > 1 else { return [] }
+        var different: Set<NodeID> = []
+        var start: Key?
+        repeat {
+            let beganMs: Int = EventLoop.nowMs()
+            let boundary: VerifyRequest = .findBoundary(table: name, range: KeyRange(after: start, through: nil), row: chunkSize.rows)
+            let end: Key? = isKeyed ? try await snapshots.sendRequest(master, boundary).boundaryKey : nil
+            let replies: [NodeID: Result<VerifyReply, VerifyError>] = await snapshots.sendToAll(
+                able, .checksum(table: name, range: KeyRange(after: start, through: end)))
+            let expected: RangeChecksum? = try replies[master]?.get().checksum
+            for (id, reply) in replies where id != master {
+                do throws(VerifyError) { if try reply.get().checksum != expected { different.insert(id) } } catch {
+                    guard case .nodeLost(let why) = error else { throw error }
+                    snapshots.dropParticipant(id, why)
+                }
+            }
+            start = end
+            await rest(afterWorkSince: beganMs)
+            if snapshots.isSnapshotExpired, start != nil { try await renewSnapshot() }
+        } while start != nil && completion != nil
+        return different
     }
 
     /// Opens a new snapshot for the remaining chunks. All nodes still read any given chunk at the same log position.

@@ -43,6 +43,7 @@ extension VerifyParticipant {
     private var connection: MariaDBConnection?
     private var lastTable: (name: TableName, shape: TableSchema)?
     private var unlistedTables: ArraySlice<[String?]>?
+    private var readsHistory: Bool = false
     private var hasSnapshot = false
     private var isClosed = false
     let isBackground: Bool
@@ -82,6 +83,9 @@ extension VerifyParticipant {
             verifier.storeDifferences(known)
             return .empty
         case .beginInBackground: return .empty
+        case .includeHistory:
+            readsHistory = true
+            return .empty
         case .definitions(let request): return VerifyReply(try await verifier.answer(request))
         case .storeResult(let summary, let isComplete):
             verifier.recordResult(summary, isComplete: isComplete)
@@ -236,7 +240,8 @@ extension VerifyParticipant {
     // MARK: Tables
 
     private func runChecksumQuery(_ name: TableName, _ sql: (ChecksumSQL) -> String?) async throws(VerifyError) -> VerifyReply {
-        guard hasSnapshot, let lastTable, lastTable.name == name, let statement = sql(ChecksumSQL(name, lastTable.shape)) else {
+        let shape: TableSchema? = readsHistory ? lastTable?.shape.keyedByFirstColumn : lastTable?.shape
+        guard hasSnapshot, let shape, lastTable?.name == name, let statement = sql(ChecksumSQL(name, shape, withHistory: readsHistory)) else {
             throw .failed("invalid read request: no open snapshot, or the table or key range does not match")
         }
         return VerifyReply(rows: try await query([statement, Self.releaseTableLockSQL])[0].rows)
@@ -246,6 +251,7 @@ extension VerifyParticipant {
         if sequence > context.appliedPosition.value.sequence { try await waitUntilApplied(sequence, milliseconds: Self.schemaWaitTimeoutMs) }
         var shape: TableSchema?
         var periodEnd: String?
+        readsHistory = false
         do throws(VerifyError) {
             if name.table == nil { shape = try await readDatabaseSchema(name) } else { (shape, periodEnd) = try await readTableSchema(name) }
         } catch .schemaChanged {

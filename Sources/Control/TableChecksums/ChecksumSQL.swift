@@ -4,10 +4,13 @@ import ClusterModel
 package struct ChecksumSQL: Sendable {
     private let tableName: TableName
     private let schema: TableSchema
+    private let withHistory: Bool
 
-    package init(_ name: TableName, _ shape: TableSchema) {
+    /// - Parameter withHistory: whether the statements read all versions of a system-versioned table's rows, which the key does not tell apart.
+    package init(_ name: TableName, _ shape: TableSchema, withHistory: Bool = false) {
         self.tableName = name
         self.schema = shape
+        self.withHistory = withHistory
     }
 
     /// The session settings that make every node format a value identically.
@@ -55,7 +58,8 @@ package struct ChecksumSQL: Sendable {
     /// The FROM clause. It always has an index hint, so that the query fails if a view has replaced the table.
     /// Reading such a view would run its owner's functions with the node's privileges.
     private var tableWithIndexHint: String {
-        tableName.quotedForSQL + (schema.chunkIndexName.isEmpty ? " USE INDEX ()" : " FORCE INDEX (\(Quoting.identifier(schema.chunkIndexName)))")
+        let hint: String = schema.chunkIndexName.isEmpty ? "USE INDEX ()" : "FORCE INDEX (\(Quoting.identifier(schema.chunkIndexName)))"
+        return "\(tableName.quotedForSQL) \(withHistory ? "FOR SYSTEM_TIME ALL " : "")\(hint)"
     }
     private var orderByColumns: String { schema.keyColumns.map { Quoting.identifier($0.name) }.joined(separator: ",") }
     private var keyExpressions: String { schema.keyColumns.map(\.keyExpression).joined(separator: ",") }

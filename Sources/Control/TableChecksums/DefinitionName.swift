@@ -51,7 +51,8 @@ package struct DefinitionName: Hashable, Codable, Sendable, Comparable, CustomSt
     package func isIn(_ wider: DefinitionScope) -> Bool {
         guard wider.kind == scope.kind, wider.database == nil || wider.database == database else { return false }
         guard let wanted = wider.name else { return true }
-        return kind == .trigger ? name.hasSuffix(" ON " + Quoting.identifier(wanted)) : name == wanted
+        if kind == .trigger { return name.hasSuffix(" ON " + Quoting.identifier(wanted)) }
+        return kind == .table ? name == wanted : name.lowercased() == wanted.lowercased()
     }
 
     // MARK: Known differences

@@ -41,6 +41,13 @@ package struct TableSchema: Hashable, Codable, Sendable {
             index: chunkIndexName, key: keyColumns.map(change))
     }
 
+    /// The same schema with only the first column of its key, which leaves out the end of a period.
+    package var keyedByFirstColumn: TableSchema {
+        TableSchema(
+            kind: kind, definition: createStatement, engine: engine, isTransactional: isTransactional, columns: columns, index: chunkIndexName,
+            key: Array(keyColumns.prefix(1)))
+    }
+
     /// The parts of an object that are compared.
     package enum ComparisonMode: Equatable, Sendable {
         case definitionOnly

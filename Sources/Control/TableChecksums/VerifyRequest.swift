@@ -25,7 +25,9 @@ package enum VerifyRequest: Hashable, Codable, Sendable {
     case beginInBackground
     /// Record the result of an operator's verification of all tables. Sent to the master.
     case storeResult(summary: String, isComplete: Bool)
-    /// Release 0.4.0 does not know this request.
+    /// Let `findBoundary` and `checksum` read the table's history too, until the next `readSchema`. Release 0.4.0 does not know this request, or
+    /// the next.
+    case includeHistory
     case definitions(DefinitionRequest)
 
     package var isWellFormed: Bool {

@@ -76,7 +76,7 @@ package struct NodeMetrics: Sendable {
         out.writeBooleanGauge("disk_low", "Whether the free space is below limits.diskFreeBytesMin.", diskUsage?.isLow)
         out.writeBooleanGauge(
             "needs_attention", "Whether health in .status reports a problem besides the node's state.", !nodeReport.healthProblems.isEmpty)
-        out.writeBooleanGauge("data_differs", "Whether .verify found nodes that differ.", hasDataDifferences)
+        out.writeBooleanGauge("data_differs", "Whether a comparison found nodes that differ.", hasDataDifferences)
         out.writeGauge(
             "verify_last_time", "The Unix time at which the last full verification ended, or 0.", milliseconds: verification?.lastEndedAtMs)
         out.writeBooleanGauge("verify_incomplete", "Whether the last full verification left a node or table uncompared.", verification?.wasIncomplete)

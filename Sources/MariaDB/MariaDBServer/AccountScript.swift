@@ -5,6 +5,18 @@ import ClusterModel
 /// The script has one statement per line and runs with all privileges, regardless of `read_only`. An error stops the script but not the
 /// server, so startup must check the log for one.
 package enum AccountScript {
+    /// The account that has run CREATE ROLE administers that role. Its replacement must not end that, or no client could grant the role again.
+    private static let rememberRolesSQL: String = """
+        SET @roles = (SELECT JSON_ARRAYAGG(JSON_ARRAY(User, Role)) FROM mysql.roles_mapping \
+        WHERE User IN ('ddbnode_accounts', 'ddbnode_admin') AND Host = 'localhost' AND Admin_option = 'Y')
+        """
+    /// Only an administrator of a role may grant it, so the rows are written directly.
+    private static let restoreRolesSQL: String = """
+        BEGIN NOT ATOMIC IF @roles IS NOT NULL THEN INSERT IGNORE INTO mysql.roles_mapping SELECT 'localhost', account, role_name, 'Y' \
+        FROM JSON_TABLE(@roles, '$[*]' COLUMNS (account TEXT CHARSET utf8mb3 PATH '$[0]', role_name TEXT CHARSET utf8mb3 PATH '$[1]')) AS kept; \
+        FLUSH PRIVILEGES; END IF; END
+        """
+
     static func text(for accounts: [ServerAccount]) throws(MariaDBServerError) -> String {
         var lines = [
             // The accounts are local to this node. Replicating them would overwrite the slaves' own.
@@ -39,6 +51,6 @@ package enum AccountScript {
             statements.append("\(replacing ? "CREATE OR REPLACE" : "ALTER") USER \(user) IDENTIFIED VIA \(password) OR \(password) \(limits)")
             statements += account.privileges.map { "GRANT \($0) TO \(user)" }
         }
-        return statements
+        return replacing ? [rememberRolesSQL] + statements + [restoreRolesSQL] : statements
     }
 }

@@ -59,6 +59,15 @@ package struct DefinitionScope: Hashable, Codable, Sendable {
     ///
     /// - Parameter isUTF8: whether the statement's text is. Otherwise only ASCII names are known.
     package static func changed(by sql: [UInt8], database: String, mode: LexicalMode, isUTF8: Bool) -> [DefinitionScope] {
+        named(by: sql, database: database, mode: mode, isUTF8: isUTF8).filter { mayExist($0.database) && mayExist($0.name) }
+    }
+
+    /// A statement that fails may have a name that the server cannot store.
+    private static func mayExist(_ name: String?) -> Bool {
+        name.map { $0.unicodeScalars.count <= 64 && $0.unicodeScalars.allSatisfy { $0.value <= 0xFFFF } } ?? true
+    }
+
+    private static func named(by sql: [UInt8], database: String, mode: LexicalMode, isUTF8: Bool) -> [DefinitionScope] {
         let statement: LoggedStatement = LoggedStatement(sql, database: database, mode: mode)
         guard statement.kind == .definition else { return statement.kind == .accounts ? [accounts] : [] }
         let known: (String?) -> String? = { isUTF8 || $0?.utf8.allSatisfy { $0 < 0x80 } == true ? $0 : nil }

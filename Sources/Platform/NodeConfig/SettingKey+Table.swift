@@ -206,7 +206,7 @@ extension SettingKey {
             "Whether plain statements take the direct path. The results are the same, and the throughput is lower without it."),
         SettingKey(
             "session.ddlAttemptMs", \.session.ddlAttemptMs, .integer(0...60_000), reloadable: true,
-            "How long a DDL statement waits for its lock before it steps aside and tries again. With 0, it waits in the server's queue."),
+            "How long each attempt to get the locks of DDL may delay other clients. With 0, DDL waits in the server's queue."),
         SettingKey(
             "session.ddlGraceMs", \.session.ddlGraceMs, .integer(0...dayMs), reloadable: true,
             "How long a transaction may keep a DDL statement in the server's queue before it is ended. With 0, it is never ended."),

@@ -17,7 +17,7 @@ extension VerifyRequest {
         case .storeDifferences(let known): ["keep", known.serialized]
         case .beginInBackground: ["background"]
         case .storeResult(let summary, let isComplete): ["result", summary, isComplete ? "complete" : nil]
-        case .definitions: ["definitions"]
+        case .includeHistory, .definitions: ["unknown"]
         }
     }
 

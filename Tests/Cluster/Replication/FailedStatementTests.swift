@@ -134,6 +134,7 @@ extension ClusterTier {
                 try cluster.slave(1).stop()
                 try cluster.slave(1).launch()
                 try cluster.slave(1).waitUntilServing()
+                #expect(try cluster.slave(1).root("SELECT COUNT(*) FROM mysql.roles_mapping WHERE User = 'ddbnode_accounts'") == "1")
                 try waitUntil("they are equal") { cluster.slaves.allSatisfy { grants($0) == grants(cluster.master) } }
                 try waitUntil("all is compared") { try cluster.master.status("verify.definitions") == "current" }
                 #expect(!cluster.master.logText.contains("a difference was found"))

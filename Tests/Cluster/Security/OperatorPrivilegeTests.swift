@@ -69,7 +69,6 @@ extension LongTier {
 
         @Test func `only accounts that MariaDB lets administer a master change the cluster`() throws {
             try Cluster.withAccounts(making: Self.makeAccounts) { cluster in
-                // A start would take it away.
                 try cluster.master.root("CREATE USER ''@localhost IDENTIFIED BY 'nameless'")
                 for node in cluster.nodes {
                     try waitUntil("\(node.name) knows nobody") { try node.root("SELECT COUNT(*) FROM mysql.user WHERE User = ''") == "1" }

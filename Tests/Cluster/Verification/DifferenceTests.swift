@@ -66,6 +66,36 @@ extension ClusterTier {
             }
         }
 
+        @Test func `statements that fail halfway on the master's socket are reported, and the master takes a base backup`() throws {
+            let child = "CREATE TABLE orders (id INT PRIMARY KEY, FOREIGN KEY (id) REFERENCES customer (id))"
+            try Cluster.runWithSchema(Self.schema + [child]) { cluster in
+                let backups = cluster.root + "/backups"
+                let enable = "mkdir \(backups) && \(NodeProcess.binary) backup enable \(cluster.master.address) --repository \(backups) --key-file \(backups).key"
+                let enabled = Processes.shell(enable)
+                try #require(enabled.code == 0, "\(enabled.output)")
+                #expect(cluster.master.mariadb("GRANT SELECT, PROCESS ON d.* TO report IDENTIFIED BY 'a'").code != 0)
+                try waitUntil("the account is reported", within: 10) {
+                    cluster.master.health?.contains("node 2 (account report@%), node 3 (account report@%)") == true
+                }
+                try waitUntil("the master is backed up", within: 90) {
+                    cluster.master.logText.split(separator: "the archive may differ from the master").last?.contains("a base backup is complete") == true
+                        && cluster.master.logText.contains("the archive may differ from the master")
+                }
+
+                let socket = cluster.master.socket
+                let holder = try Driver(socket: socket, user: "root", database: "d")
+                for sql in ["BEGIN", "SELECT * FROM orders"] { try holder.run(sql) }
+                let statements = try ["CREATE TRIGGER h AFTER DELETE ON orders FOR EACH ROW DO 1", "ALTER TABLE customer DROP points"].map { sql in
+                    let running = Background { try Driver(socket: socket, user: "root", database: "d").run(sql) }
+                    let waiting = "SELECT ID FROM information_schema.PROCESSLIST WHERE STATE LIKE '%metadata lock' AND INFO = '\(sql)'"
+                    return (running, try waitFor("it waits") { try holder.run(waiting).first })
+                }
+                for sql in ["KILL QUERY \(statements[1].1)", "DO SLEEP(0.2)", "COMMIT"] { try holder.run(sql) }
+                #expect(throws: DriverError.self) { try statements[1].0.value() }
+                try waitUntil("the table is reported", within: 10) { cluster.master.health?.contains("node 3 (table d.customer, account") == true }
+            }
+        }
+
         @Test func `a slave that differs is no target of a switchover, and loses an election to an equal one`() throws {
             try Cluster.runWithSchema(Self.schema) { cluster in
                 try waitUntil("all vote") { try cluster.nodes.allSatisfy { try $0.status("members") == "1=voter 2=voter 3=voter" } }
@@ -74,7 +104,7 @@ extension ClusterTier {
                 let refusal = try cluster.master.connect().run(".switchover 2")
                 #expect(refusal.explanation.contains("it differs from this one; run .rebuild"))
                 let lines = try cluster.slave(2).connect().run(".verify").rows.filter { $0[4] == "differs" }.map { $0[1] }
-                #expect(lines == ["trigger d.`g` ON `customer`", "account clerk@%"])
+                #expect(lines == ["account clerk@%", "trigger d.`g` ON `customer`"])
 
                 try waitUntilCompared(cluster)
                 try cluster.waitForSlaves()

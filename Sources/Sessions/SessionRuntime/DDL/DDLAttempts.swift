@@ -40,6 +40,7 @@ final class DDLAttempts: ResultSink {
     private var schedule: AttemptSchedule?
     private var statementMs: Int = 0
     private var isAttempting: Bool = false
+    private var wasSent: Bool = false
     private var hasTimedOut: Bool = false
     private var timers: [TimerID] = []
 
@@ -137,13 +138,14 @@ final class DDLAttempts: ResultSink {
         guard !endIfCancelled() else { return }
         guard let schedule, let probe, !order.isUrgent(ObjectIdentifier(self)) else { return sendInTurn() }
         lease.isWaitingAside = true
+        // An attempt may end at once, and then cancels this timer.
+        timers = [environment.loop.after(milliseconds: Self.pollMs) { [self] in wait() }]
         switch isAttempting ? .pause : schedule.next(isBehindAnother: isBehindAnother, nowMs: EventLoop.nowMs()) {
         case .pause: break
         case .attempt(let milliseconds): attempt(probe, milliseconds: milliseconds)
-        case .lockWaitTimeout: return signal(1205, "HY000", "Lock wait timeout exceeded; try restarting transaction")
-        case .statementTimeout: return signalStatementTimeout()
+        case .lockWaitTimeout: signal(1205, "HY000", "Lock wait timeout exceeded; try restarting transaction")
+        case .statementTimeout: signalStatementTimeout()
         }
-        timers = [environment.loop.after(milliseconds: Self.pollMs) { [self] in wait() }]
     }
 
     private func attempt(_ probe: LockProbe, milliseconds: Int) {
@@ -192,6 +194,7 @@ final class DDLAttempts: ResultSink {
 
     /// The server's timer would kill the statement at any moment, so the node keeps the time if that is unsafe. See `DDLKill`.
     private func send() {
+        precondition(!exchange(&wasSent, with: true), "DDL is sent once")
         var sql: [UInt8] = statement.sql
         timers = [environment.loop.after(milliseconds: Self.queuedAfterMs) { [self] in order.remove(ObjectIdentifier(self)) }]
         if isPlain, !children.isEmpty, statementMs > 0 {

@@ -15,6 +15,8 @@ struct DDLRecorder {
         StatementClasses(.tableDefinition), StatementClasses(.drop), StatementClasses(.databaseDefinition), StatementClasses(.accounts),
         StatementClasses(.opaque),
     ]
+    /// The server has not parsed the statement, or has found that the account lacks a privilege on the database.
+    private static let errorsBeforeExecution: Set<UInt32> = [1044, 1064]
     private static let lostStatementPollMs: Int = 200
 
     let environment: SessionEnvironment
@@ -74,6 +76,7 @@ struct DDLRecorder {
 
     /// An error does not prove that nothing has changed. Definitions are compared with the slaves', and changed accounts are replicated.
     func statementFailed(_ statement: LocalStatement, _ error: DatabaseError, _ lease: ConnectionLease, mode: LexicalMode, done: @escaping () -> Void) {
+        guard statement.classification.mayRunProgram || !Self.errorsBeforeExecution.contains(error.number) else { return done() }
         let database: String = String(decoding: lease.connection.session.database ?? [], as: UTF8.self)
         var scopes: [DefinitionScope] = DefinitionScope.changed(
             by: statement.statement.sql, database: database, mode: mode, isUTF8: lease.connection.charset.hasPrefix("utf8"))

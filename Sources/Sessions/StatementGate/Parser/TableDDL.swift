@@ -41,7 +41,7 @@ package struct TableDDL: Sendable {
     ///
     /// A swap of tables relies on the place of its RENAME in that queue, and WAIT or NOWAIT states how long the statement may stay there.
     package var mayWaitAside: Bool {
-        let isIndex: Bool = (1...4).contains { tokens.word($0) == "index" }
+        let isIndex: Bool = logged.objects.isEmpty && (1...4).contains { tokens.word($0) == "index" }
         let takesExclusiveLock: Bool = ["alter", "drop", "truncate"].contains(logged.verb) || logged.verb == "create" && isIndex
         let hasOwnTimeout: Bool = tokens.hasTopLevelWord(["wait", "nowait"], in: tokens.indices)
         // The server can prepare a text with a placeholder, but refuses to run it.
