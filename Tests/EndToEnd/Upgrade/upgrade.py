@@ -1,6 +1,6 @@
 """Tests this build against the released commits, which it builds from the repository's history.
 
-It opens the data directories and backups of each release, and rolls clusters of the latest one forward under writes.
+It opens the data directories and backups of each release, and rolls clusters of the recent ones forward under writes.
 """
 
 from __future__ import annotations
@@ -14,6 +14,7 @@ import signal
 import subprocess
 import threading
 import urllib.request
+import zlib
 from pathlib import Path
 
 from ScriptHarness.checks import CheckError, exit_on_failure, require, wait
@@ -22,9 +23,11 @@ from ScriptHarness.processes import output
 from ScriptHarness.releases import LATEST, release_binary
 
 # Oldest first.
-RELEASES = ["92cd3bd", "0543cd3", "a461fd2", "e8fe27b"]
-# Only the latest release runs in one cluster with this build. This is its protocol version.
-PROTOCOL = "3"
+RELEASES = ["92cd3bd", "0543cd3", "a461fd2", "e8fe27b", "205324c"]
+# The releases that run in one cluster with this build, and their protocol versions.
+PROTOCOLS = {"e8fe27b": "3", "205324c": "4"}
+# Only the release runs the statement with this column, so it marks the activity history that the release has written.
+ACTIVITY_MARK = "before_the_upgrade"
 CONFIGURATION = {"limits.statementMs": "30000", "database.options.innodb_log_buffer_size": "32M"}
 SETTINGS = {"database": {"options": {"innodb_buffer_pool_size": "64M", "innodb_log_file_size": "32M"}}}
 SCHEMA = ["CREATE DATABASE shop", "CREATE TABLE shop.t (id INT PRIMARY KEY)", "CREATE USER clerk@localhost IDENTIFIED BY 'secret'"]
@@ -33,6 +36,34 @@ SCHEMA = ["CREATE DATABASE shop", "CREATE TABLE shop.t (id INT PRIMARY KEY)", "C
 def has_gateways(commit: str) -> bool:
     """The same releases have the cluster's configuration and format 2 of the backup repository."""
     return RELEASES.index(commit) >= RELEASES.index("e8fe27b")
+
+
+def has_histories(commit: str) -> bool:
+    """The master of such a release orders and records the changes of the configuration, and its nodes store their activity."""
+    return RELEASES.index(commit) >= RELEASES.index("205324c")
+
+
+def marked_activity(node: Node) -> list[Path]:
+    """Returns the node's files of the activity history that have the marked statement."""
+
+    def is_marked(file: Path) -> bool:
+        length, _, body = file.read_bytes().partition(b"\n")
+        return ACTIVITY_MARK.encode() in (body if len(body) == int(length) else zlib.decompress(body))
+
+    return sorted(filter(is_marked, node.data.glob("activity/*/*")))
+
+
+def mark_activity(nodes: Cluster) -> None:
+    nodes.master().run(f"SELECT SLEEP(0.2) AS {ACTIVITY_MARK}")
+    for node in nodes.nodes:
+        wait(f"node {node.number} has stored the activity", functools.partial(marked_activity, node))
+
+
+def require_histories(nodes: Cluster, binary: str, key: str) -> None:
+    """Every node shows the release's activity, and its change of that key."""
+    for node in nodes.nodes:
+        require(ACTIVITY_MARK in output(binary, "top", node.address, "--since", "1h", "--json"), f"node {node.number} has lost the activity")
+        require(key in output(binary, "config", "history", node.address), f"node {node.number} has lost the change of {key}")
 
 
 class Writer(threading.Thread):
@@ -119,6 +150,8 @@ def stop_all(commit: str, new: str) -> None:
         if has_backups:
             old = release_binary(commit)
             wait("the release has a base backup", lambda: "base backup of" in output(old, "backup", "list", "--repository", repository))
+        if has_histories(commit):
+            mark_activity(nodes)
         nodes.nodes[2].stop(signal.SIGKILL)
         nodes.nodes[1].stop()
         nodes.nodes[0].stop()
@@ -129,6 +162,8 @@ def stop_all(commit: str, new: str) -> None:
             node.binary = new
             node.start()
         nodes.wait_until_well()
+        if has_histories(commit):
+            require_histories(nodes, new, "limits.statementMs")
         nodes.add(new, by_snapshot=True).run("INSERT INTO shop.t VALUES (-1)")
         writer.require_nothing_lost()
         require(all(node.run_in_database("SELECT 1 FROM mysql.user WHERE User = 'clerk'") == ["1"] for node in nodes.nodes), "an account is gone")
@@ -238,7 +273,7 @@ def roll_forward(commit: str, new: str) -> None:
         replace(second, new)
         settle()
         require(first.status()["epoch"] == epoch, "the upgrade of a slave deposed the master")
-        require(second.status()["protocol.cluster"] == PROTOCOL, "the cluster's protocol version rose too early")
+        require(second.status()["protocol.cluster"] == PROTOCOLS[commit], "the cluster's protocol version rose too early")
         nodes.add_gateway(new)
 
         def configure(first_value: int) -> None:
@@ -254,7 +289,7 @@ def roll_forward(commit: str, new: str) -> None:
         if nodes.master() is not second:
             nodes.master().run(".switchover 2")
         settle()
-        require(nodes.master() is second and second.status()["protocol.cluster"] == PROTOCOL, "the new release does not lead the old one")
+        require(nodes.master() is second and second.status()["protocol.cluster"] == PROTOCOLS[commit], "the new release does not lead the old one")
         configure(32000)
         nodes.verify(new)
         replace(third, new)
@@ -277,7 +312,10 @@ def roll_forward(commit: str, new: str) -> None:
 
 
 def follow_manual(commit: str, new: str) -> None:
-    """The manual's steps keep all settings, complete a pending change, and show no error to a session on either release's gateway."""
+    """The manual's steps keep all settings, complete a pending change, and show no error to a session on either release's gateway.
+
+    The same holds for the way back to the latest release.
+    """
     with cluster(dict(SETTINGS)) as nodes:
         installed = nodes.home / "ddbnode"
         shutil.copy(release_binary(commit), installed)
@@ -286,39 +324,58 @@ def follow_manual(commit: str, new: str) -> None:
         nodes.add(str(installed))
         nodes.wait_until_well()
         gateways, address = [nodes.add_gateway(release_binary(commit)), nodes.add_gateway(new)], nodes.master().address
-        # In the release, SET GLOBAL hides an option, and every option waits for a restart.
+        # In release 0.3.0, SET GLOBAL hides an option, and every option waits for a restart.
         nodes.master().run("SET GLOBAL time_zone = '+03:00'", "SET GLOBAL long_query_time = 7")
         for option, value in (("innodb_log_buffer_size", "32M"), ("long_query_time", "5"), ("lock_wait_timeout", "77")):
             reply = output(installed, "config", "set", address, f"database.options.{option}", value)
-            require("A restart is needed" in reply, f"{option} is not pending")
+            is_pending = option == "innodb_log_buffer_size" or not has_histories(commit)
+            require(("A restart is needed" in reply) == is_pending, f"{option} has the reply {reply}")
+        if has_histories(commit):
+            nodes.master().run("SET GLOBAL long_query_time = 7")
+            mark_activity(nodes)
         for gateway in gateways:
             wait("the gateway serves", functools.partial(gateway.run_by_driver, "SELECT 1"))
         script = """for row in $(seq $1 2 20000); do [ -e stop ] && break; echo "INSERT INTO shop.t VALUES ($row);"; echo $row >> sent
             sleep 0.02; done | mariadb --no-defaults --skip-ssl -h$2 -P$3 -uapp 2>&1"""
         sessions = [subprocess.Popen(["sh", "-c", script, "sh", str(first), gateway.host, str(gateway.mysql_port)], cwd=nodes.home, text=True,
                                      stdout=subprocess.PIPE) for first, gateway in enumerate(gateways)]
+
+        def install(binary: str) -> None:
+            Path(shutil.copy(binary, nodes.home / "next")).replace(installed)
+            output(installed, "restart", address, "--rolling", "--yes")
+            version = output(installed, "--version").split()[1]
+
+            def is_complete(node: Node) -> bool:
+                status = node.status()
+                return status["version"] == version and status["protocol.cluster"] == status["protocol"]
+
+            wait(f"all nodes run {version} and use its protocol", lambda: all(map(is_complete, nodes.nodes)))
+
+        def require_values(expected: str) -> None:
+            sql = "SELECT CONCAT_WS(' ', @@time_zone, ROUND(@@long_query_time), ROUND(@@innodb_log_buffer_size / 1048576), @@lock_wait_timeout)"
+            found = [node.run_by_driver(sql) for node in nodes.nodes + gateways]
+            require(set(found) == {expected}, f"new sessions have {found}, not {expected}")
+            output(installed, "config", "diff", address)
+            if has_histories(commit):
+                require_histories(nodes, str(installed), "lock_wait_timeout")
+
         try:
             wait("the sessions write", lambda: {("0",), ("1",)} <= set(map(tuple, nodes.master().run("SELECT id FROM shop.t"))))
-            Path(shutil.copy(new, nodes.home / "next")).replace(installed)
-            output(installed, "restart", address, "--rolling", "--yes")
-            wait("all nodes use the new protocol", lambda: all(node.status()["protocol.cluster"] != PROTOCOL for node in nodes.nodes))
+            install(new)
+            require_values("+03:00 7 32 77")
+            output(installed, "config", "set", address, "database.options.long_query_time", "5")
+            require_values("+03:00 5 32 77")
+            require(all('"stamp"' in (node.data / "cluster.config").read_text() for node in nodes.nodes), "a node has not migrated its file")
+            if commit == LATEST:
+                # A step that Docs/Upgrading.md lists for the way back belongs here.
+                install(release_binary(commit))
+                require_values("+03:00 5 32 77")
         finally:
             (nodes.home / "stop").touch()
             errors = "".join(session.communicate(timeout=60)[0] for session in sessions)
         require(not errors, f"a session got {errors}")
         sent = sorted(map(int, (nodes.home / "sent").read_text().split()))
         require([int(row[0]) for row in nodes.master().run("SELECT id FROM shop.t ORDER BY id")] == sent, "the rows differ from those that were sent")
-
-        def require_values(expected: str) -> None:
-            sql = "SELECT CONCAT_WS(' ', @@time_zone, ROUND(@@long_query_time), ROUND(@@innodb_log_buffer_size / 1048576), @@lock_wait_timeout)"
-            found = [node.run_by_driver(sql) for node in nodes.nodes + gateways]
-            require(set(found) == {expected}, f"new sessions have {found}, not {expected}")
-
-        require_values("+03:00 7 32 77")
-        output(installed, "config", "set", address, "database.options.long_query_time", "5")
-        require_values("+03:00 5 32 77")
-        output(installed, "config", "diff", address)
-        require(all('"stamp"' in (node.data / "cluster.config").read_text() for node in nodes.nodes), "a node has not migrated its file")
     print(f"{commit}: the manual's upgrade has kept all settings, and {len(sent)} inserts through gateways got no error", flush=True)
 
 
@@ -396,6 +453,8 @@ def record(commit: str) -> None:
         nodes.master().run(".switchover 2")
         nodes.master().run("INSERT INTO shop.t VALUES (-1)")
         nodes.wait_until_well()
+        if has_histories(commit):
+            mark_activity(nodes)
         master, slave = nodes.nodes[1], nodes.nodes[2]
         store("keys.txt", {line.split()[0] for line in output(binary, "check-config", str(slave.data.with_suffix(".json"))).splitlines()[2:]})
         store("commands.txt", {row[0].split()[0] for row in slave.run(".help") if row[0].startswith(".")})
@@ -412,12 +471,17 @@ def record(commit: str) -> None:
         shutil.copytree(slave.data / "journal", target / "data/journal", dirs_exist_ok=True)
         for name in ("node.state", "members", "journal.mark", *(["cluster.config"] if has_gateways(commit) else [])):
             shutil.copy(slave.data / name, target / "data")
+        for file in marked_activity(slave):
+            copy = target / "data" / file.relative_to(slave.data)
+            copy.parent.mkdir(parents=True, exist_ok=True)
+            shutil.copy(file, copy)
 
 
 @exit_on_failure("upgrade")
 def main() -> None:
     parser = argparse.ArgumentParser(prog="scripts/test/upgrade.sh", description=__doc__)
     parser.add_argument("--record", metavar="COMMIT", help="write the golden files of that commit instead")
+    parser.add_argument("--build", action="store_true", help="only build the releases that are not in the cache yet")
     parser.add_argument("releases", nargs="?", choices=["latest", "all"], default="all", help="the releases to test against; all by default")
     arguments = parser.parse_args()
     new = os.environ["DDBNODE"]
@@ -425,12 +489,16 @@ def main() -> None:
         record(arguments.record)
         return
     for commit in [LATEST] if arguments.releases == "latest" else reversed(RELEASES):
-        if commit == LATEST:
+        if arguments.build:
+            release_binary(commit)
+            continue
+        if commit in PROTOCOLS:
             follow_manual(commit, new)
             roll_forward(commit, new)
-            replace_views(commit, new)
         else:
             meet_early_release(commit, new)
+        if commit == "e8fe27b":
+            replace_views(commit, new)
         if commit in ("0543cd3", "a461fd2"):
             serve_gateway_after_upgrade(commit, new)
         stop_all(commit, new)

@@ -2,8 +2,10 @@ import ClusterConfig
 import ClusterModel
 import Consensus
 import DataDirectory
+import Digests
 import EventLoop
 import Foundation
+import JSONCoding
 import MariaDBConnector
 import NodeConfig
 import PeerProtocol
@@ -22,15 +24,15 @@ import Testing
 @Suite struct ReleasedFormatTests {
     private static let golden = URL(filePath: #filePath).deletingLastPathComponent().appending(path: "Golden")
 
-    private static let releases = ["0543cd3", "a461fd2", "e8fe27b"]
+    private static let releases = ["0543cd3", "a461fd2", "e8fe27b", "205324c"]
 
     /// Returns the lines of the releases that have such a file.
-    private func lines(_ name: String, of releases: [String] = ["0543cd3", "a461fd2"]) throws -> [[String]] {
+    private func lines(_ name: String, of releases: [String]) throws -> [[String]] {
         let text = try releases.map { try String(contentsOf: Self.golden.appending(path: "\($0)/\(name)"), encoding: .utf8) }.joined()
         return text.split(separator: "\n").map { $0.split(separator: " ").map(String.init) }
     }
 
-    private func bytes(_ name: String, of releases: [String] = ["0543cd3", "a461fd2"]) throws -> [String: [UInt8]] {
+    private func bytes(_ name: String, of releases: [String]) throws -> [String: [UInt8]] {
         Dictionary(uniqueKeysWithValues: try lines(name, of: releases).map { ($0[0], $0[1].matches(of: /../).compactMap { UInt8($0.0, radix: 16) }) })
     }
 
@@ -58,6 +60,7 @@ import Testing
             "readAnswer": .readAnswer(3, early, refusal: ""), "ask": .ask(["a", nil]), "response": .response([["a", nil]]),
             "requestFailed": .requestFailed(["busy"]), "resumeAt": .resumeAt(.start), "members": .members("stamp 2.7\n"),
             "moreEvents": .moreEvents([1, 2, 3]), "packedMoreEvents": .packedEvents(count: 9, isMore: true, [1, 2, 3]),
+            "message": .message([1, 2, 3]), "features": .features([.controlMessages, .orderedConfiguration]),
         ]
     }
 
@@ -68,7 +71,7 @@ import Testing
     }
 
     @Test func `every frame is read and written as it was released`() throws {
-        let (golden, frames) = (try bytes("frames.txt"), try frames())
+        let (golden, frames) = (try bytes("frames.txt", of: ["0543cd3", "a461fd2", "205324c"]), try frames())
         #expect(Set(golden.keys) == Set(frames.keys))
         for (name, frame) in frames {
             var encoded: [UInt8] = []
@@ -90,7 +93,7 @@ import Testing
     }
 
     @Test func `every peer request is understood and written the same way`() throws {
-        for line in try lines("requests.txt", of: Self.releases) where line.last != "force" {
+        for line in try lines("requests.txt", of: ["0543cd3", "a461fd2", "e8fe27b"]) where line.last != "force" {
             var fields: [String?] = line.dropFirst().map { $0 == "NULL" ? nil : $0 == "EMPTY" ? "" : $0 }
             if fields == ["configuration", "text"] { fields[1] = "limits.statementMs 1 d899ca84 30000\n" }
             let written: [String?]? =
@@ -99,15 +102,15 @@ import Testing
         }
     }
 
-    @Test func `the forwarded frames of e8fe27b are read and written as they were released`() throws {
-        for (name, frame) in try bytes("forwarded-frames.txt", of: ["e8fe27b"]) {
+    @Test(arguments: ["e8fe27b", "205324c"]) func `forwarded frames are read and written as they were released`(release: String) throws {
+        for (name, frame) in try bytes("forwarded-frames.txt", of: [release]) {
             var written = [UInt8]()
             let request = try #require(frame.withUnsafeBytes { ForwardedRequest($0) }, "\(name)")
             request.encode(into: &written)
             #expect(Array(written.dropFirst(4)) == frame, "\(name)")
             #expect(name == "query" || "\(request)".hasPrefix(name), "\(name)")
         }
-        for (name, frame) in try bytes("forwarded-replies.txt", of: ["e8fe27b"]) {
+        for (name, frame) in try bytes("forwarded-replies.txt", of: [release]) {
             var (written, sequence) = ([UInt8](), UInt8(0))
             frame.withUnsafeBytes {
                 let reply = ForwardedReply($0)
@@ -139,11 +142,45 @@ import Testing
         #expect(try String(contentsOfFile: directory + "/cluster.config", encoding: .utf8).contains(#""entries":"#))
     }
 
+    @Test func `a configuration that a master has ordered keeps its stamp and its history`() throws {
+        let data = Self.golden.appending(path: "205324c/data")
+        let configuration = try ConfigurationFile(in: data.path).read()
+        #expect(configuration.values == ["limits.statementMs": "30000", "database.options.innodb_log_buffer_size": "32M"])
+        #expect(configuration.stamp == ClusterConfiguration.Stamp(epoch: Epoch(rawValue: 2), version: 4))
+        #expect(configuration.history.map(\.key) == ["limits.statementMs", "database.options.innodb_log_buffer_size"])
+
+        let directory = try FileTree.createTemporary(prefix: "ddbnode-config")
+        defer { try? FileTree.remove(directory) }
+        try ConfigurationFile(in: directory).store(configuration)
+        #expect(try Data(contentsOf: URL(filePath: directory + "/cluster.config")) == Data(contentsOf: data.appending(path: "cluster.config")))
+    }
+
+    @Test(arguments: ["10", "60", "600", "3600"]) func `a step of the activity history is read and written as it was released`(level: String) throws {
+        let folder = Self.golden.appending(path: "205324c/data/activity/\(level)")
+        let name = try #require(try FileIO.entryNames(in: folder.path).first)
+        let file = [UInt8](try Data(contentsOf: folder.appending(path: name)))
+        let lineEnd = try #require(file.firstIndex(of: 0x0A))
+        let count = try #require(Int(String(decoding: file[..<lineEnd], as: UTF8.self)))
+        let json = try #require(Compression.inflated(Array(file[(lineEnd + 1)...]), count: count))
+        let totals = try #require(JSON.decode(json, as: ActivityTotals.self))
+        #expect(JSON.line(totals) == String(decoding: json, as: UTF8.self))
+    }
+
+    @Test func `every released control message still has its example`() throws {
+        let current = try String(contentsOf: Self.golden.appending(path: "control-messages.txt"), encoding: .utf8).split(separator: "\n")
+        let released = try String(contentsOf: Self.golden.appending(path: "205324c/control-messages.txt"), encoding: .utf8).split(separator: "\n")
+        // The examples of announcements list all features of the running release.
+        #expect(released.filter { !current.contains($0) && !$0.contains("ordered-configuration") } == [])
+    }
+
     @Test func `every configuration key exists`() throws {
         #expect(Set(try lines("keys.txt", of: Self.releases).map { $0[0] }).subtracting(SettingKey.all.map(\.path)) == [])
     }
 
-    @Test(arguments: [("0543cd3", "0-258-8", "0-258-9"), ("a461fd2", "0-258-7", "0-258-8"), ("e8fe27b", "0-258-10", "0-258-11")])
+    @Test(arguments: [
+        ("0543cd3", "0-258-8", "0-258-9"), ("a461fd2", "0-258-7", "0-258-8"), ("e8fe27b", "0-258-10", "0-258-11"),
+        ("205324c", "0-258-14", "0-258-15"),
+    ])
     @LoopActor func `a slave's state, members and journal open whole`(release: String, start: String, end: String) throws {
         let data = Self.golden.appending(path: "\(release)/data")
         let copy = FileManager.default.temporaryDirectory.appending(path: "ddbnode-golden-\(UUID())")

@@ -19,7 +19,7 @@ spec:
       initContainers:
         # As a sidecar, the gateway is ready before the application starts, and stops after it. This needs Kubernetes 1.29.
         - name: gateway
-          image: registry.example.com/ddbnode:0.4.0
+          image: registry.example.com/ddbnode:0.5.0
           restartPolicy: Always
           securityContext:
             runAsUser: 999
