@@ -359,6 +359,7 @@ let testTargets: [Target] = [
         ["BinlogFormat", "ClusterModel", "EventLoop", "MariaDBConnector", "MySQLProtocol", "StatementGate", "SystemIO", "ComponentHarness"]),
     tests(
         "Tests/Component/MariaDB/MariaDBServerTests", ["ClusterModel", "LocalDatabase", "MariaDBServer", "MySQLProtocol", "NodeConfig", "SystemIO"]),
+    tests("Tests/Component/MariaDB/RestoreTests", ["AdminAPI", "BlockingClient", "ClusterModel", "ComponentHarness", "MariaDBConnector", "Restore"]),
     tests("Tests/Component/Platform/DigestsTests", ["Digests"]),
     tests("Tests/Component/Platform/EventLoopTests", ["EventLoop", "SystemIO", "ComponentHarness"]),
     tests("Tests/Component/Platform/NodeLoggingTests", ["EventLoop", "NodeLogging", "ComponentHarness"]),
@@ -405,9 +406,9 @@ let testTargets: [Target] = [
     tests(
         "Tests/Unit/ReleasedFormatTests",
         [
-            "AdminAPI", "ClusterConfig", "ClusterModel", "Consensus", "DataDirectory", "EventLoop", "JSONCoding", "MariaDBConnector", "NodeConfig",
-            "PeerProtocol", "PeerTransport", "Release030Commands", "Release030Peers", "Replication", "ReplicationLog", "SystemIO", "TableChecksums",
-            "Telemetry",
+            "AdminAPI", "ClusterConfig", "ClusterModel", "Consensus", "DataDirectory", "Digests", "EventLoop", "JSONCoding", "MariaDBConnector",
+            "NodeConfig", "PeerProtocol", "PeerTransport", "Release030Commands", "Release030Peers", "Replication", "ReplicationLog", "SystemIO",
+            "TableChecksums", "Telemetry",
         ], exclude: ["Golden"]),
     tests("Tests/Unit/Sessions/MySQLFrontEndTests", ["ClusterModel", "MySQLFrontEnd", "MySQLProtocol", "TextProtocol"]),
     tests("Tests/Unit/Sessions/SessionMachineTests", ["ClusterModel", "Consensus", "MySQLProtocol", "SessionMachine", "StatementGate"]),

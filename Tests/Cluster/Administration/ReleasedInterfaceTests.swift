@@ -6,7 +6,7 @@ extension ClusterTier {
     @Suite struct ReleasedInterfaceTests {
         private func golden(_ name: String) throws -> [String] {
             let golden = repositoryRoot + "/Tests/Unit/ReleasedFormatTests/Golden"
-            let texts = ["0543cd3", "a461fd2", "e8fe27b"].compactMap { Files.text("\(golden)/\($0)/\(name)") }
+            let texts = ["0543cd3", "a461fd2", "e8fe27b", "205324c"].compactMap { Files.text("\(golden)/\($0)/\(name)") }
             try #require(!texts.isEmpty)
             return Set(texts.joined().split(separator: "\n").map(String.init)).sorted()
         }

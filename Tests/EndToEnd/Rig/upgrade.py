@@ -32,13 +32,13 @@ def run(rig: Rig, _: bool) -> str:
     rig.create_cluster()
     rig.grant("upgraded")
     rig.sql("CREATE DATABASE upgraded; CREATE VIEW upgraded.v AS SELECT 0 AS n", "app")
-    require("ERROR 35" in replace_view(rig, 1), "the former unit allows chown, so this scenario shows nothing")
+    require(not (error := replace_view(rig, 1)), error)
     with writing(rig):
         install(rig, rig.packages)
         slave = rig.services[1]
         slave.machine.run("systemctl", "restart", "ddbnode")
         rig.wait_until_well()
-        replace_view(rig, 2)
+        require(not (error := replace_view(rig, 2)), error)
         rig.command("restart", "--rolling", "--yes")
     rig.application.run("systemctl", "restart", "ddbnode")
     require(not (error := replace_view(rig, 3)), error)

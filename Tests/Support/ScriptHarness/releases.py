@@ -13,7 +13,7 @@ from .cluster import ROOT
 from .processes import output
 
 CACHE = Path(os.environ.get("XDG_CACHE_HOME", Path.home() / ".cache"), "ddbnode")
-LATEST = "e8fe27b"
+LATEST = "205324c"
 
 
 @contextlib.contextmanager
