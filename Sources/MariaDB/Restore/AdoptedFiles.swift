@@ -3,7 +3,9 @@ import BinlogFormat
 package import BlockingClient
 package import ClusterModel
 import Glibc
+import LocalDatabase
 package import MariaDBServer
+import SchemaCatalog
 import StatementGate
 import SystemIO
 
@@ -146,7 +148,8 @@ package struct AdoptedFiles {
                 && objects.allSatisfy {
                     $0.database == "ddbnode" || statement.verb == "truncate" && memoryTables.contains("\($0.database).\($0.table ?? "")")
                 }
-            return !isOwnDDL && statement.summary != "FLUSH HOSTS" && ![.begin, .commit].contains(statement.kind)
+            let swapsMemoryTable: Bool = objects.contains { $0.database == "ddbnode" && $0.table == MemoryTableCopy.spare.name }
+            return !isOwnDDL && !swapsMemoryTable && statement.summary != "FLUSH HOSTS" && ![.begin, .commit].contains(statement.kind)
         case .queryCompressed, .executeLoadQuery, .incident: return true
         default: return false
         }

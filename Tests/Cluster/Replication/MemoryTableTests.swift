@@ -54,6 +54,44 @@ extension ClusterTier {
             }
         }
 
+        @Test func `repairing a slave keeps a large table and its counter on every node, under writes`() throws {
+            try Cluster.run(slaves: 1) { cluster in
+                let (client, slave) = (try cluster.master.connect(), cluster.slave(1))
+                try client.ok("CREATE DATABASE d")
+                try client.ok("SET max_heap_table_size = 64 << 20")
+                try client.ok("CREATE TABLE d.t (id INT AUTO_INCREMENT PRIMARY KEY, u INT UNIQUE, wide VARCHAR(2000)) ENGINE=MEMORY CHARSET utf8mb4")
+                try client.ok("INSERT INTO d.t SELECT seq, seq, 'x' FROM d.seq_1_to_500")
+                try cluster.waitForSlaves()
+                try slave.stop()
+                // These rows alone exceed the server's default limit.
+                try client.ok("INSERT INTO d.t SELECT seq, seq, 'x' FROM d.seq_501_to_3000")
+                try client.ok("DELETE FROM d.t WHERE id > 2990")
+                try slave.launch()
+                try slave.waitUntilServing()
+                try waitUntil("the slave has the rows") {
+                    try client.ok("UPDATE d.t SET u = u - 1 WHERE id = 1")
+                    return try slave.root("SELECT COUNT(*) FROM d.t") == "2990"
+                }
+                try cluster.requireSameEverywhere()
+                let counter = "SELECT AUTO_INCREMENT FROM information_schema.TABLES WHERE TABLE_SCHEMA = 'd'"
+                #expect(try cluster.nodes.map { try $0.root(counter) } == ["3001", "3001"])
+                #expect(try slave.status("rebuilds") == "0")
+            }
+        }
+
+        @Test func `health names a table whose rows a slave cannot get, until it has them`() throws {
+            try run { cluster in
+                let slave = cluster.slave(1)
+                try slave.stop()
+                try slave.launch()
+                try waitUntil("health names the table") { try cluster.master.status("health").contains("MEMORY table `d`.`watched`") }
+                #expect(try cluster.master.root("SELECT id FROM d.watched") == "7")
+                try cluster.master.connect().ok("DROP TRIGGER d.seen")
+                try waitUntil("it is well") { try cluster.master.status("health").hasPrefix("All is well") }
+                try waitUntil("the slave has the row") { try slave.root("SELECT id FROM d.watched") == "7" }
+            }
+        }
+
         @Test func `rows that a slave lacks are passed over, those of other tables are not`() throws {
             try run { cluster in
                 let slave = cluster.slave(1)
@@ -71,7 +109,7 @@ extension ClusterTier {
 
         @Test func `after a change of master all nodes have what the new one has`() throws {
             try run { cluster in
-                // A master that dies during a rewrite leaves the table empty. The rows on a restarted slave show that the rewrites are over.
+                // The rows on a restarted slave show that it has been repaired.
                 try cluster.slave(2).stop()
                 try cluster.slave(2).launch()
                 try cluster.slave(2).waitUntilServing()

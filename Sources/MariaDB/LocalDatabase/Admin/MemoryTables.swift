@@ -7,28 +7,34 @@ import SchemaCatalog
 /// Keeps `ENGINE=MEMORY` tables consistent, although a restart empties them on one node only.
 ///
 /// - A starting slave opens each table with logging off, because the server would log a TRUNCATE under a GTID of its own.
-/// - A master that begins to serve writes each table's rows to the log again, so that all nodes have them.
-/// - The master rewrites the rows again when a slave's database has restarted. Until then, that slave skips missing rows
-///   (`MemoryTableErrorSkipper`).
-///
-/// A rewrite is two transactions, because MariaDB logs a TRUNCATE by itself. A crash between them empties the table, as it would on one server.
+/// - A master that begins to serve sends each table's rows through the log (`MemoryTableCopy`), so that all nodes have them.
+/// - The master sends them again when a slave's database has restarted. Until then, that slave skips missing rows (`MemoryTableErrorSkipper`).
 @LoopActor package final class MemoryTables {
-    private static let retryDelayMs = 5000
-    /// A short delay lets one rewrite serve several nodes that restart at the same time.
-    private static let startDelayMs = 200
+    /// Receives the reason why the slaves have not got a table's rows, or nil.
+    private typealias Completion = @LoopActor (String?) -> Void
 
-    private static let temporaryTableName = "ddbnode.memory_rows"
+    private static let retryDelayMs = 5000
+    /// A short delay lets one round serve several nodes that restart at the same time.
+    private static let startDelayMs = 200
+    private static let triggerProblem: String = "it has a trigger"
 
     private let loop: EventLoop
     private let log: NodeLog
     private let schema: SchemaReader
     private let isServingMaster: @LoopActor () -> Bool
     private let isChangingMaster: @LoopActor () -> Bool
-    /// A dedicated connection, because the rewrite may have to wait for a table that a client has locked.
+    /// A dedicated connection, because the copy may have to wait for a table that a client has locked.
     package let connection: ControlConnection
+    private let lockConnection: ControlConnection
     private var timer: TimerID?
-    /// A switchover must wait for this, because the old master could not roll the rewrite back.
+    /// Whether the next round takes every table, and not only those in `failures`.
+    private var needsAllTables: Bool = false
+    /// Without a restart, the slaves are not known to lack the rows of a table with a trigger.
+    private var hasSlaveRestarted: Bool = false
+    private var failures: [ObjectName: String] = [:]
+    /// A switchover must wait for this, because the old master could not roll the copy back.
     package private(set) var isRewriting: Bool = false
+    package private(set) var healthProblem: String?
 
     package init(
         _ loop: EventLoop, _ schema: SchemaReader, log: NodeLog, isServingMaster: @escaping @LoopActor () -> Bool,
@@ -38,74 +44,120 @@ import SchemaCatalog
         self.log = log
         self.schema = schema
         connection = ControlConnection(loop)
+        lockConnection = ControlConnection(loop)
+        connection.linkedConnections = [lockConnection]
         self.isServingMaster = isServingMaster
         self.isChangingMaster = isChangingMaster
     }
 
     /// Returns SQL that opens every MEMORY table, skipping those that fail. The server logs a TRUNCATE when it first opens one.
-    static func openingSQL(_ schema: SharedSchema) -> String {
-        let reads: [String] = schema.objects(with: .memory).map { "DO (SELECT COUNT(*) FROM \($0.name.quoted) USE INDEX () WHERE 0); " }
+    ///
+    /// - Parameter isSlave: a table gets its size limit from the session that opens it, and a slave's must hold whatever the master's does.
+    static func openingSQL(_ schema: SharedSchema, isSlave: Bool = true) -> String {
+        let limit: String = isSlave ? "SET STATEMENT max_heap_table_size=\(MemoryTableCopy.tableBytesMax) FOR " : ""
+        let reads: [String] = schema.objects(with: .memory).map { "\(limit)DO (SELECT COUNT(*) FROM \($0.name.quoted) USE INDEX () WHERE 0); " }
         return "BEGIN NOT ATOMIC DECLARE CONTINUE HANDLER FOR SQLEXCEPTION BEGIN END; \(reads.joined())END"
     }
 
-    /// On a master, replicates the contents of its MEMORY tables to all nodes.
-    package func scheduleRewrite() { scheduleRewrite(after: Self.startDelayMs) }
-
-    private func scheduleRewrite(after milliseconds: Int) {
-        loop.cancel(timer)
-        timer = loop.after(milliseconds: milliseconds) { [weak self] in self?.beginRewrite() }
+    /// Replicates the contents of the new master's MEMORY tables to all nodes.
+    package func masterBeganServing() {
+        hasSlaveRestarted = false
+        failures = [:]
+        healthProblem = nil
+        needsAllTables = true
+        scheduleRound(after: Self.startDelayMs)
     }
 
-    private func beginRewrite() {
+    /// On a master, replicates the contents of its MEMORY tables to all nodes.
+    package func slaveRestarted() {
+        hasSlaveRestarted = true
+        needsAllTables = true
+        scheduleRound(after: Self.startDelayMs)
+    }
+
+    private func scheduleRound(after milliseconds: Int) {
+        loop.cancel(timer)
+        timer = loop.after(milliseconds: milliseconds) { [weak self] in self?.beginRound() }
+    }
+
+    private func beginRound() {
         guard isServingMaster() else { return }
-        guard !isChangingMaster() else { return scheduleRewrite(after: Self.startDelayMs) }
-        guard !isRewriting else { return scheduleRewrite(after: Self.retryDelayMs) }
+        guard !isChangingMaster(), !isRewriting else { return scheduleRound(after: Self.startDelayMs) }
         isRewriting = true
         schema.afterReading { [self] in
-            guard schema.hasListedTables else { return finishRewrite("the tables are not known") }
-            // An INSERT trigger would fire again for each rewritten row.
-            let tables: [ObjectName] = schema.shared.objects(with: .memory).filter { !$0.traits.contains(.hasInsertTrigger) }.map(\.name)
-            // After a restart of this database, opening the tables truncates them on all nodes, including the tables that are not rewritten.
-            connection.query(Self.openingSQL(schema.shared)) { [weak self] _ in self?.rewriteTables(tables[...]) }
+            guard schema.hasListedTables else {
+                isRewriting = false
+                return scheduleRound(after: Self.retryDelayMs)
+            }
+            let tables: [SchemaObject] = schema.shared.objects(with: .memory).filter { needsAllTables || failures[$0.name] != nil }
+            needsAllTables = false
+            // After a restart of this database, opening the tables truncates them on all nodes, including the tables that are not copied.
+            connection.query(Self.openingSQL(schema.shared, isSlave: false)) { [weak self] _ in self?.send(tables[...], failed: [:]) }
         }
     }
 
-    private func rewriteTables(_ tables: ArraySlice<ObjectName>) {
-        guard let name = tables.first, case let table = name.quoted else { return finishRewrite(nil) }
-        // `*` would omit invisible columns.
-        let listColumns: String = """
-            SET @columns = (SELECT GROUP_CONCAT('`', REPLACE(COLUMN_NAME, '`', '``'), '`' ORDER BY ORDINAL_POSITION) FROM information_schema.COLUMNS \
-            WHERE \(SchemaScope.table(name).condition()))
-            """
-        func withColumns(_ before: String, _ after: String) -> String {
-            "EXECUTE IMMEDIATE CONCAT(\(Quoting.stringLiteral(before)), @columns, \(Quoting.stringLiteral(after)))"
+    private func send(_ tables: ArraySlice<SchemaObject>, failed: [ObjectName: String]) {
+        guard let table = tables.first, isServingMaster() else { return finishRound(failed) }
+        let copy: MemoryTableCopy = MemoryTableCopy(of: table.name)
+        let next: Completion = { [weak self] problem in
+            var failed: [ObjectName: String] = failed
+            failed[table.name] = problem
+            self?.send(tables.dropFirst(), failed: failed)
         }
-        // DDL may have given the table another engine before it was locked.
-        let requireMemory: String = """
-            IF NOT EXISTS (SELECT 1 FROM information_schema.TABLES WHERE \(SchemaScope.table(name).condition()) AND ENGINE = 'MEMORY') \
-            THEN SIGNAL SQLSTATE '45000' SET MESSAGE_TEXT = 'it has been altered'; END IF
-            """
-        // Row order and AUTO_INCREMENT values are preserved. The index hint fails on a view, which would run a client's functions with the
-        // node's privileges.
-        let statements = [
-            "SET SESSION lock_wait_timeout=1, sql_mode='NO_AUTO_VALUE_ON_ZERO', check_constraint_checks=0", "LOCK TABLES \(table) WRITE",
-            requireMemory, listColumns,
-            withColumns("CREATE OR REPLACE TEMPORARY TABLE \(Self.temporaryTableName) SELECT ", " FROM \(table) USE INDEX ()"),
-            "TRUNCATE TABLE \(table)", withColumns("INSERT INTO \(table) (", ") SELECT * FROM \(Self.temporaryTableName)"),
-        ]
-        connection.runInOrder(statements) { [weak self] result in
-            guard let self else { return }
-            self.connection.query("DROP TEMPORARY TABLE IF EXISTS \(Self.temporaryTableName)") { _ in }
-            self.connection.query("UNLOCK TABLES") { [weak self] _ in
-                if case .failure(let error) = result { self?.finishRewrite("\(table): \(error)") } else { self?.rewriteTables(tables.dropFirst()) }
+        if table.name == MemoryTableCopy.copy {
+            // An earlier master has stopped in the middle of a copy.
+            connection.query(MemoryTableCopy.dropSQL) { _ in next(nil) }
+        } else if table.traits.contains(.hasTrigger) {
+            connection.query(copy.firstRowSQL) { [hasSlaveRestarted] result in
+                let isEmpty: Bool = (try? result.get())?.rows.isEmpty == true
+                next(hasSlaveRestarted && !isEmpty ? Self.triggerProblem : nil)
+            }
+        } else {
+            lock(copy, done: next)
+        }
+    }
+
+    private func lock(_ copy: MemoryTableCopy, done: @escaping Completion) {
+        lockConnection.queryInOrder(["SELECT CONNECTION_ID()"] + copy.lockSQL) { [weak self] result in
+            switch result {
+            case .success(let rows): self?.run(copy, lockHolder: UInt64(rows[0][0][0] ?? "") ?? 0, done: done)
+            case .failure(let error): done("\(error)")
             }
         }
     }
 
-    private func finishRewrite(_ problem: String?) {
+    private func run(_ copy: MemoryTableCopy, lockHolder: UInt64, done: @escaping Completion) {
+        connection.query(MemoryTableCopy.block(copy.steps(lockHolder: lockHolder))) { [weak self] result in
+            self?.unlock(lockHolder) { lockProblem in
+                guard case .failure(let error) = result else { return done(lockProblem) }
+                guard let self, self.isServingMaster() else { return done("\(error)") }
+                self.connection.query(copy.cleanupSQL) { _ in done("\(error)") }
+            }
+        }
+    }
+
+    /// If the lock's connection has ended, a client may have written between the copy and the swap.
+    private func unlock(_ lockHolder: UInt64, done: @escaping Completion) {
+        lockConnection.queryInOrder(["UNLOCK TABLES", "SELECT CONNECTION_ID()"]) { result in
+            let isSameConnection: Bool = (try? result.get())?[1] == [["\(lockHolder)"]]
+            done(isSameConnection ? nil : "its lock was lost")
+        }
+    }
+
+    private func finishRound(_ failed: [ObjectName: String]) {
         isRewriting = false
-        guard let problem, isServingMaster() else { return }
-        log.warning("the rows of a MEMORY table can't be written to the log for the other nodes; trying again", ["why": problem])
-        scheduleRewrite(after: Self.retryDelayMs)
+        // A single lock timeout is no problem of health.
+        let lasting: [ObjectName: String] = failed.filter { failures[$0.key] != nil || $0.value == Self.triggerProblem }
+        for (table, problem) in failed where failures[table] != problem && isServingMaster() {
+            log.warning(
+                "the rows of a MEMORY table can't be written to the log for the other nodes; trying again", ["table": table.quoted, "why": problem])
+        }
+        failures = failed
+        healthProblem = lasting.min { $0.key.quoted < $1.key.quoted }.map { table, problem in
+            let others: String = lasting.count > 1 ? " and of \(lasting.count - 1) more" : ""
+            return "A slave may lack the rows of the MEMORY table \(table.quoted)\(others), because this master cannot send them (\(problem)). "
+                + "It tries again every 5 s. If the cause stays, empty the table or give it another engine; a change of master can lose those rows."
+        }
+        if !failed.isEmpty, !needsAllTables { scheduleRound(after: Self.retryDelayMs) }
     }
 }
