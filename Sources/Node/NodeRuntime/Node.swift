@@ -260,7 +260,7 @@ extension Node: MasterDelegate {
     }
     func storeMemberList(_ list: MemberList) throws(SystemError) { try members.store(list) }
     func closeForwardedSessions(_ id: NodeID) { clients.broadcast { $0.slaveFellSilent(id) } }
-    func replicateMemoryTables() { database.memoryTables.scheduleRewrite() }
+    func replicateMemoryTables() { database.memoryTables.slaveRestarted() }
     func checkMasterFitness() { unhealthyHandover.handOverIfUnhealthy() }
     var verificationText: String { verifier.record.text }
 

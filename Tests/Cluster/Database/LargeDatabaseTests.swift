@@ -37,9 +37,9 @@ extension ClusterTier {
                     }
                 }
                 func awaitRewrite(_ body: () throws -> Void) throws {
-                    let before = try counter("Com_truncate", cluster.slave(2))
+                    let before = try counter("Com_rename_table", cluster.slave(2))
                     try body()
-                    try waitUntil("the MEMORY table is rewritten") { try counter("Com_truncate", cluster.slave(2)) > before }
+                    try waitUntil("the MEMORY table is rewritten") { try counter("Com_rename_table", cluster.slave(2)) > before }
                     try Driver(cluster.slave(2), database: "d").run("INSERT INTO t (v) VALUES (0)")
                 }
                 try requireFewFiles(on: cluster.nodes, "DDL") {

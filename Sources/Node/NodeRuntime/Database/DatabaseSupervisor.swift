@@ -70,7 +70,7 @@ import SessionRuntime
     }
     var healthProblems: [String?] {
         [ownTablesProblem, sandboxProblem, tableCheck.healthProblem, schemaProblem, globals.healthProblem, node.clientAccess.defaultsProblem]
-            + (node.roles.isMaster ? [crashProblem, database.sequenceProblem, cascadeCheck.problem] : [])
+            + (node.roles.isMaster ? [crashProblem, database.sequenceProblem, cascadeCheck.problem, memoryTables.healthProblem] : [])
     }
 
     private var schemaProblem: String? {
@@ -317,7 +317,7 @@ import SessionRuntime
         configuration.formerSQLMode = node.clientAccess.formerSQLMode
         if hasServedClients { context.log.logAndAudit("serving again", ["position": "\(context.appliedPosition.value)", "after_ms": "\(tookMs)"]) }
         unblockClients()
-        if role == .master { memoryTables.scheduleRewrite() }
+        if role == .master { memoryTables.masterBeganServing() }
         node.importKeeper.tick()
     }
 
