@@ -96,21 +96,29 @@ struct TargetOptions: ParsableArguments {
     @Option(help: ArgumentHelp("Leave out this transaction, if it cannot be replayed. The option may be repeated.", valueName: "gtid"))
     var skipGtid: [String] = []
 
+    @Option(
+        help: ArgumentHelp("Leave out this table's rows once they do not fit its columns. The option may be repeated.", valueName: "database.table"))
+    var skipTable: [String] = []
+
     func validate() throws {
         guard [to, toGtid, beforeGtid].compactMap(\.self).count <= 1 else {
             throw ValidationError("Give only one of --to, --to-gtid and --before-gtid.")
         }
         _ = try to.map(parseMoment)
+        _ = try skipTable.map(parseTableName)
         if let text = ([toGtid, beforeGtid].compactMap(\.self) + skipGtid).first(where: { GTID($0) == nil }) {
             throw ValidationError("\"\(text)\" is not a GTID, which has the form 0-1-42.")
         }
     }
 
-    var isGiven: Bool { to ?? toGtid ?? beforeGtid ?? history != nil || !skipGtid.isEmpty }
+    var isGiven: Bool { to ?? toGtid ?? beforeGtid ?? history != nil || !skipGtid.isEmpty || !skipTable.isEmpty }
     var skipped: [GTID] { skipGtid.compactMap { GTID($0) } }
+    var skippedTables: [QualifiedName] { skipTable.compactMap { try? parseTableName($0) } }
 
     func request(base: String?, _ terminal: Terminal) -> RestorePlan.Request {
-        RestorePlan.Request(target(terminal), history: history, base: base, skipped: skipped)
+        var request: RestorePlan.Request = RestorePlan.Request(target(terminal), history: history, base: base, skipped: skipped)
+        request.skippedTables = Set(skippedTables)
+        return request
     }
 
     /// States how a time was understood.
@@ -347,6 +355,7 @@ struct RestoreTableCommand: ParsableCommand {
             var request: TableRestoreRequest = TableRestoreRequest(
                 table: table, copy: name, target: moment.target(terminal), history: moment.history, skipped: moment.skipped)
             (request.keepsForeignKeys, request.keepsTriggers) = (foreignKeys, triggers)
+            request.skippedTables = moment.skippedTables.isEmpty ? nil : moment.skippedTables
             try BackupClient(client, terminal).restore(request)
             return 0
         }

@@ -87,12 +87,15 @@ import SystemIO
         run(job, on: restores, done: done) { () throws(OperationFailure) in
             guard let target = request.target else { throw OperationFailure("the request names no moment") }
             try restore.check(on: access.connect())
-            let plan: RestorePlan = try RestorePlan(current: history, RestorePlan.Request(target, history: request.history, skipped: request.skipped))
+            var wanted: RestorePlan.Request = RestorePlan.Request(target, history: request.history, skipped: request.skipped)
+            wanted.skippedTables = Set(request.skippedTables ?? [])
+            let plan: RestorePlan = try RestorePlan(current: history, wanted)
             let restored: RestoredDatabase
             do throws(OperationFailure) { restored = try Self.restore(plan, access, job: job) } catch {
                 guard error.isLostObject, let base = plan.alternative else { throw error }
-                let fallback: RestorePlan.Request = RestorePlan.Request(target, history: plan.history.id, base: base.name, skipped: request.skipped)
-                restored = try Self.restore(try RestorePlan(current: history, fallback), access, job: job)
+                wanted.history = plan.history.id
+                wanted.base = base.name
+                restored = try Self.restore(try RestorePlan(current: history, wanted), access, job: job)
             }
             let result: RestoredTable = try restore.run(from: restored, connect: access.connect) { text in
                 job.report(text)

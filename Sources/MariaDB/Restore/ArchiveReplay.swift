@@ -1,15 +1,19 @@
+import AdminAPI
 import BackupRepository
 import BinlogFormat
 import BlockingClient
 import ClusterModel
 import Digests
 import Glibc
+import LocalDatabase
+import SchemaCatalog
 import StatementGate
 import SystemIO
 
 /// Replays archived transactions through the server's own replication thread, by giving them to it as its relay log.
 ///
-/// It restarts the server wherever the master's environment or a global variable changed.
+/// It restarts the server wherever the master's environment or a global variable changed. The server would store the values of a row in
+/// the wrong columns of a table with another shape, so each table is compared with its rows before the server gets them.
 final class ArchiveReplay {
     typealias Launcher = (ServerEnvironment) throws(OperationFailure) -> ReplayServer
 
@@ -26,6 +30,10 @@ final class ArchiveReplay {
     /// The time of the last transaction that was replayed.
     private(set) var time: Moment?
     private(set) var memoryTables: EmptiedTables = EmptiedTables()
+    private(set) var skippedTables: SkippedTables = SkippedTables()
+    private var uncheckedTables: UncheckedTables = UncheckedTables()
+    /// The transaction that is being read.
+    private var transaction: (gtid: GTID, time: Moment)?
     private let plan: RestorePlan
     private let work: String
     private let launch: Launcher
@@ -77,6 +85,7 @@ final class ArchiveReplay {
             guard try plan.includes(gtid, committed: committed) else { return false }
             if let id = nextEnvironmentID.take(), id != environmentID { try changeEnvironment(to: id) }
             time = committed
+            transaction = (gtid, committed)
             isSkipping = gtid == remainingSkips.first
         case .event where isSkipping: break
         case .end(let gtid) where isSkipping:
@@ -93,15 +102,49 @@ final class ArchiveReplay {
                         try server.connect().transcoded(sql, collationID: collation)
                     })
             }
-            try relayLog.append(event, type: type)
+            uncheckedTables.ddlRead(SchemaScope.changed(by: event))
+            if type == .tableMap, let shape = TableShape(event) { try check(shape) }
+            try append(event, type: type)
         case .end(let gtid):
-            try relayLog.endTransaction()
+            relayLog.endTransaction()
+            uncheckedTables.transactionEnded()
             reached = Position(gtid)
-            if changesSettings || relayLog.bytes >= Self.roundBytes { try apply() }
+            if changesSettings || relayLog.completeBytes >= Self.roundBytes { try apply() }
             if changesSettings, try server.connect().replaySettings() != server.globals { try restartServer() }
             changesSettings = false
         }
         return true
+    }
+
+    private func check(_ shape: TableShape) throws(OperationFailure) {
+        let table: QualifiedName = QualifiedName(database: shape.name.database, table: shape.name.table)
+        guard let transaction, !skippedTables.contains(table) else { return }
+        switch uncheckedTables.step(for: shape) {
+        case .accept: return
+        case .applyAndCompare: try apply()
+        case .compare: break
+        }
+        let connection: BlockingConnection = try server.connect()
+        try connection.run("SET SESSION sql_mode=''")
+        guard let difference = shape.difference(from: try connection.textRows(shape.columnsSQL)) else { return uncheckedTables.shapeFitted(shape) }
+        guard plan.skippedTables.contains(table) else {
+            // An earlier transaction may fail too, and a restore could then not end before this one.
+            try apply()
+            throw ReplayFailure.misfit(of: table, difference, in: transaction.gtid, at: transaction.time)
+        }
+        skippedTables.insert(table, since: transaction.gtid)
+    }
+
+    private func append(_ event: UnsafeRawBufferPointer, type: EventType?) throws(OperationFailure) {
+        if let replacement = skippedTables.replacement(for: event, type: type) {
+            replacement.withUnsafeBytes { relayLog.append($0, type: type) }
+        } else {
+            relayLog.append(event, type: type)
+        }
+        guard relayLog.isBufferFull else { return }
+        // Once a part of this transaction is in the file, the earlier ones cannot be applied without it.
+        if uncheckedTables.hasUnappliedDDL { try apply() }
+        try relayLog.writeBuffer()
     }
 
     private func changeEnvironment(to id: String) throws(OperationFailure) {
@@ -130,13 +173,15 @@ final class ArchiveReplay {
     private func prepareServer() throws(OperationFailure) {
         let connection: BlockingConnection = try server.connect()
         try connection.run("RESET SLAVE ALL", "SET GLOBAL gtid_slave_pos='\(reached.gtid?.description ?? "")'")
+        if !plan.skippedTables.isEmpty { try connection.run(SkippedTables.filterSQL) }
         // MEMORY tables are empty after a start, so changes to them may find no row.
         memoryTables.serverStarted(with: try Table.all(on: connection))
         if !memoryTables.isEmpty { try connection.run("SET GLOBAL slave_exec_mode=IDEMPOTENT") }
     }
 
+    /// Applies the complete transactions.
     private func apply() throws(OperationFailure) {
-        guard relayLog.bytes > 0 else { return }
+        guard relayLog.canMove else { return }
         try requireFreeSpace(in: work)
         let connection: BlockingConnection = try server.connect()
         // The server creates two relay logs, and the archive replaces the closed one. The host is never contacted,
@@ -161,6 +206,7 @@ final class ArchiveReplay {
             try requireFreeSpace(in: work)
         }
         try connection.run("STOP SLAVE", "RESET SLAVE ALL")
+        uncheckedTables.relayLogApplied()
     }
 }
 
@@ -176,36 +222,45 @@ private struct RelayFile {
     /// The last event waits here, because the splitter needs the type of the next one.
     private var heldEvent: [UInt8] = []
     private var fileBytes: Int = 0
+    /// The bytes of complete transactions, in the file and in the buffer.
+    private(set) var completeBytes: Int = 0
 
     init(path: String) { self.path = path }
 
-    var bytes: Int { fileBytes + buffer.count }
+    var isBufferFull: Bool { buffer.count >= Self.bufferBytes }
+    /// Whether there are complete transactions, and the file has no part of the open one.
+    var canMove: Bool { completeBytes > 0 && completeBytes >= fileBytes }
 
-    mutating func append(_ event: UnsafeRawBufferPointer, type: EventType?) throws(OperationFailure) {
-        try forwardHeldEvent(before: type)
+    mutating func append(_ event: UnsafeRawBufferPointer, type: EventType?) {
+        forwardHeldEvent(before: type)
         heldEvent += event
     }
 
-    mutating func endTransaction() throws(OperationFailure) { try forwardHeldEvent(before: nil) }
+    mutating func endTransaction() {
+        forwardHeldEvent(before: nil)
+        completeBytes = fileBytes + buffer.count
+    }
 
-    /// Completes the file. Later events begin a new one.
+    /// Completes the file. The open transaction and later events begin a new one.
     mutating func move(to destination: String) throws(OperationFailure) {
-        try writeBuffer()
+        try write(count: completeBytes - fileBytes)
         guard rename(path, destination) == 0 else { throw OperationFailure("\(SystemError("rename to " + destination))") }
         fileBytes = 0
+        completeBytes = 0
     }
 
-    private mutating func forwardHeldEvent(before next: EventType?) throws(OperationFailure) {
+    mutating func writeBuffer() throws(OperationFailure) { try write(count: buffer.count) }
+
+    private mutating func forwardHeldEvent(before next: EventType?) {
         heldEvent.withUnsafeBytes { splitter.forward($0, nextType: { next }, Digests.crc32) { buffer += $0 } }
         heldEvent.removeAll(keepingCapacity: true)
-        if buffer.count >= Self.bufferBytes { try writeBuffer() }
     }
 
-    private mutating func writeBuffer() throws(OperationFailure) {
-        do throws(SystemError) { try FileIO.write(fileBytes == 0 ? head + buffer : buffer, toFile: path, appending: fileBytes > 0) } catch {
+    private mutating func write(count: Int) throws(OperationFailure) {
+        do throws(SystemError) { try FileIO.write((fileBytes == 0 ? head : []) + buffer[..<count], toFile: path, appending: fileBytes > 0) } catch {
             throw OperationFailure("the relay log cannot be written: \(error)")
         }
-        fileBytes += buffer.count
-        buffer.removeAll(keepingCapacity: true)
+        fileBytes += count
+        buffer.removeFirst(count)
     }
 }

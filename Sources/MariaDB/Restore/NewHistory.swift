@@ -32,7 +32,7 @@ struct NewHistory {
         if case let count = try connection.rows("XA RECOVER").count, count > 0 {
             notes.append("Prepared XA transactions (\(count)) hold their locks until you commit or roll them back. XA RECOVER lists them.")
         }
-        self.notes = notes + restored.incompleteTables.map { "The table \(EmptiedTables.explanation($0))." }
+        self.notes = notes + restored.skippedTables.notes + restored.incompleteTables.map { "The table \(EmptiedTables.explanation($0))." }
         try connection.run("SET GLOBAL gtid_slave_pos=''")
         let accounts: [[String]] = try connection.textRows(Self.accountsSQL)
         hasAdministrator = accounts.contains { $0[2] == "Y" }

@@ -1,3 +1,4 @@
+import AdminAPI
 import BackupRepository
 import BinlogFormat
 import BlockingClient
@@ -15,6 +16,16 @@ struct ReplayFailure {
     let after: Position
     let errorNumber: String
     let message: String
+
+    /// Explains why a transaction's rows are not given to the server.
+    static func misfit(of table: QualifiedName, _ difference: String, in gtid: GTID, at time: Moment) -> OperationFailure {
+        let isPlain: Bool = (table.database + table.table).allSatisfy { $0.isLetter || $0.isNumber || $0 == "_" }
+        let argument: String = isPlain ? table.description : "'\(table.quoted.replacing("'", with: #"'\''"#))'"
+        return OperationFailure(
+            "the transaction \(gtid) of \(time.text) cannot be replayed: \(difference). The table's definition was changed without the log. "
+                + "A restore ends before that transaction with --before-gtid \(gtid), or restores everything but that table's later rows "
+                + "with --skip-table \(argument). A new base backup makes later moments restorable")
+    }
 
     func report(in history: History, _ server: ReplayServer, keepingLogAt path: String) -> OperationFailure {
         let hasLog: Bool = chmod(server.logPath, 0o600) == 0 && rename(server.logPath, path) == 0

@@ -16,6 +16,7 @@ package final class RestoredDatabase {
     package private(set) var environment: ServerEnvironment
     /// The tables that have left the MEMORY engine, and so lack rows that no backup has.
     private(set) var incompleteTables: [String] = []
+    private(set) var skippedTables: SkippedTables = SkippedTables()
     private let work: String
     private let progress: (String) -> Void
     private var server: ReplayServer?
@@ -56,6 +57,7 @@ package final class RestoredDatabase {
         try replay.run(&reader)
         server = replay.server
         position = replay.reached
+        skippedTables = replay.skippedTables
         if !replay.memoryTables.isEmpty { incompleteTables = replay.memoryTables.converted(among: try Table.all(on: replay.server.connect())) }
         time = replay.time ?? time
         environment = revealed(replay.environment)

@@ -48,7 +48,8 @@ package struct RestoredDirectory {
             case .before(let gtid): "before \(gtid)"
             case .time(let moment): moment.text
             }
-        return "\(plan.history.id) \(target)" + plan.skipped.map { " without \($0)" }.joined()
+        let skipped: [String] = plan.skipped.map(\.description) + plan.skippedTables.map(\.quoted).sorted()
+        return "\(plan.history.id) \(target)" + skipped.map { " without \($0)" }.joined()
     }
 
     /// Returns nil unless the directory is as a restore has left it.

@@ -1,3 +1,4 @@
+package import AdminAPI
 package import BlockingClient
 package import ClusterModel
 import NodeLogging
@@ -12,6 +13,8 @@ package struct RestorePlan: Sendable {
         package var history: String?, base: String?
         /// The transactions to leave out.
         package var skipped: [GTID]
+        /// The tables whose rows are left out once they do not fit.
+        package var skippedTables: Set<QualifiedName> = []
 
         package init(_ target: RestoreTarget, history: String? = nil, base: String? = nil, skipped: [GTID] = []) {
             self.skipped = skipped
@@ -29,6 +32,8 @@ package struct RestorePlan: Sendable {
     package let target: RestoreTarget
     /// The transactions to leave out, in the order of the log.
     package let skipped: [GTID]
+    /// The tables whose rows are left out once they do not fit.
+    package let skippedTables: Set<QualifiedName>
     /// An earlier base backup that leads to the target too.
     package let alternative: History.Base?
 
@@ -100,6 +105,7 @@ package struct RestorePlan: Sendable {
         self.base = base
         target = request.target
         skipped = Set(request.skipped).sorted { $0.sequence < $1.sequence }
+        skippedTables = request.skippedTables
         alternative = bases.dropLast().last
         guard let first = skipped.first, first.sequence <= base.position.sequence else { return }
         throw OperationFailure("\(first) cannot be skipped, because the base backup \(base.name) at \(base.position) has its effect")

@@ -9,6 +9,7 @@ from ScriptHarness.cluster import Cluster, Node, cluster
 from ScriptHarness.processes import attempt, output
 
 BINARY = os.environ["DDBNODE"]
+VIEW_AND_IDS = "SELECT n, (SELECT GROUP_CONCAT(id) FROM d.t) FROM d.v"
 
 
 def archive(node: Node, *statements: str) -> str:
@@ -18,12 +19,12 @@ def archive(node: Node, *statements: str) -> str:
     return node.status()["applied"]
 
 
-def restored_values(nodes: Cluster, repository: Path, *options: str) -> list[list[str]]:
+def restored_values(nodes: Cluster, repository: Path, *options: str, sql: str = VIEW_AND_IDS) -> list[list[str]]:
     node = Node(nodes.home, len(nodes.nodes) + 1, BINARY, None, {})
     del node.settings["id"]
     nodes.nodes.append(node)
     output(BINARY, "restore", "--repository", repository, "--data", node.data, *options)
-    return node.start().wait_until_serving().run("SELECT n, (SELECT GROUP_CONCAT(id) FROM d.t) FROM d.v")
+    return node.start().wait_until_serving().run(sql)
 
 
 def replace_view_without_chown(nodes: Cluster, node: Node, repository: Path) -> None:
@@ -55,6 +56,43 @@ def alter_unlogged_table(nodes: Cluster, node: Node, repository: Path) -> None:
     require(restored_values(nodes, repository, "--skip-gtid", gtid) == [["2", "1,2"]], "the restore lacks the row after the skipped statement")
 
 
+def change_shapes(nodes: Cluster, node: Node, repository: Path) -> None:
+    """Logged DDL gives no false report, also between the parts of a transaction that is larger than the replay's buffer."""
+    node.run("CREATE DATABASE s", "USE s", "CREATE TABLE a (id INT PRIMARY KEY)", "INSERT INTO a VALUES (1)", "ALTER TABLE a ADD v TEXT FIRST",
+             "INSERT INTO a VALUES ('x', 2)", "CREATE TABLE b SELECT 1 AS id, 2 AS v", "CREATE OR REPLACE TABLE b SELECT id FROM a",
+             "RENAME TABLE a TO c, b TO a, c TO b", "INSERT INTO a VALUES (3)", "CREATE TABLE big (id INT PRIMARY KEY, v TEXT)",
+             "INSERT INTO big VALUES (0, '')", "ALTER TABLE b ADD UNIQUE (v)", "BEGIN", "INSERT INTO big SELECT seq, REPEAT('x', 60000) FROM seq_1_to_90",
+             "INSERT INTO b VALUES ('y', 4)", "COMMIT", "CREATE TABLE h (id INT) WITH SYSTEM VERSIONING", "CREATE SEQUENCE q", "BEGIN",
+             "INSERT INTO a VALUES (5)", "INSERT INTO h VALUES (NEXTVAL(q))", "COMMIT")
+    archive(node)
+    counts = "SELECT " + ", ".join(f"(SELECT COUNT(*) FROM s.{table})" for table in ("a", "b", "big", "h"))
+    require(restored_values(nodes, repository, sql=counts) == [["4", "3", "91", "1"]], "the restore lacks rows")
+
+
+def drop_column_without_log(nodes: Cluster, node: Node, repository: Path) -> None:
+    """The server would store each later balance as points."""
+    node.run("CREATE TABLE s.customer (id INT PRIMARY KEY, points INT, balance INT)", "INSERT INTO s.customer VALUES (1, 10, 100)",
+             "CREATE TABLE s.orders (id INT PRIMARY KEY, customer INT, FOREIGN KEY (customer) REFERENCES s.customer (id))")
+    node.run_in_database("SET sql_log_bin = 0; ALTER TABLE s.customer DROP points")
+    gtid = archive(node, "BEGIN", "INSERT INTO s.orders VALUES (1, 1)", "INSERT INTO s.customer VALUES (2, 200)", "COMMIT")
+    last = archive(node, "UPDATE s.customer, s.orders SET balance = 0, orders.id = 3 WHERE customer.id = 1", "INSERT INTO s.orders VALUES (2, 2)")
+    table = ["restore-table", node.address, "s.orders", "--to-gtid", last]
+    whole = ["restore", "--repository", str(repository), "--data", str(nodes.home / "misfit")]
+    for command in (["backup", "verify", "--repository", str(repository)], whole, table):
+        code, text = attempt(BINARY, *command, env=os.environ | {"TMPDIR": str(nodes.home)})
+        text = " ".join(text.split())
+        is_explained = all(part in text for part in ("s.customer has 3 columns", f"--before-gtid {gtid}", "--skip-table s.customer"))
+        require(code == 1 and is_explained, f"{command[0]} exited with {code}: {text}")
+    note = f"s.customer lacks its row changes from {gtid} on"
+    for command in (whole, table):
+        require(note in " ".join(output(BINARY, *command, "--skip-table", "s.customer").split()), f"{command[0]} does not name the table")
+    require(node.run("SELECT id FROM s.orders_restored ORDER BY id") == [["2"], ["3"]], "the restored table lacks rows")
+    rows = restored_values(nodes, repository, "--skip-table", "s.customer", sql="SELECT *, (SELECT SUM(id) FROM s.orders) FROM s.customer")
+    require(rows == [["1", "10", "100", "5"]], f"the restore has {rows}")
+    output(BINARY, "backup", "create", node.address)
+    output(BINARY, "backup", "verify", "--repository", repository, env=os.environ | {"TMPDIR": str(nodes.home)})
+
+
 with exit_on_failure("replay"), cluster({}) as found:
     directory = found.home / "repository"
     found.settings["backup"] = {"repository": str(directory), "verifySchedule": "off"}
@@ -63,4 +101,6 @@ with exit_on_failure("replay"), cluster({}) as found:
     wait("the first base backup is complete", lambda: master.status()["backup.first_restorable"] != "-")
     master.run("CREATE DATABASE d", "CREATE TABLE d.t (id INT PRIMARY KEY)", "CREATE VIEW d.v AS SELECT 1 AS n")
     replace_view_without_chown(found, master, directory)
+    change_shapes(found, master, directory)
+    drop_column_without_log(found, master, directory)
     alter_unlogged_table(found, master, directory)

@@ -76,6 +76,8 @@ package struct TableRestoreRequest: Equatable, Codable, Sendable {
     package let history: String?
     /// The transactions that the replay leaves out.
     package let skipped: [GTID]
+    /// The tables whose rows the replay leaves out once they do not fit. Release 0.4.0 neither sends nor reads this field.
+    package var skippedTables: [QualifiedName]?
     package var keepsForeignKeys: Bool = false, keepsTriggers: Bool = false
 
     package init(table: QualifiedName, copy: QualifiedName, target: RestoreTarget?, history: String?, skipped: [GTID] = []) {
