@@ -4,11 +4,16 @@ import ClusterModel
 import LocalDatabase
 import SchemaCatalog
 
-/// Creates the objects that go with restored rows, and records those that it leaves out.
+/// Creates the objects that go with restored rows, and records those that it leaves out. Keys and triggers go onto the staged tables.
 ///
 /// The body of a program is never rewritten. In a database with another name, a program that mentions the original one is left out, because it
 /// could change the live data.
 struct RestoredObjects {
+    private typealias TableNames = (staged: String, published: String)
+
+    /// The server lacks disk space, memory, files, time or quota. That says nothing about the object, so it is no reason to leave it out.
+    private static let shortageNumbers: Set<UInt32> = [1, 3, 5, 20, 23, 24, 1004, 1021, 1026, 1030, 1037, 1038, 1041, 1114, 1135, 1206, 1226, 1969]
+
     private let original: QualifiedName, copy: QualifiedName
     private let scratch: BlockingConnection, live: BlockingConnection
     /// The objects of the original database, without their statements.
@@ -16,12 +21,17 @@ struct RestoredObjects {
     private var foreignKeys: [(table: String, clause: [DDLToken])] = []
     private var counts: [String: Int] = [:]
     private(set) var omissions: [String] = []
+    /// The routines and events that may exist in the live database. Unlike tables, they have no temporary names.
+    private(set) var createdPrograms: [Definition] = []
 
     /// The connections must serve no other purpose.
     init(_ original: QualifiedName, as copy: QualifiedName, scratch: BlockingConnection, live: BlockingConnection) throws(OperationFailure) {
         (self.original, self.copy, self.scratch, self.live) = (original, copy, scratch, live)
-        listed = try Definition.list(on: scratch, in: original.database)
+        let leftovers: Set<String> = try StagingArea.leftovers(in: original.database, on: scratch)
+        listed = try Definition.list(on: scratch, in: original.database).filter { !leftovers.contains($0.owner?.table ?? "") }
         try Definition.prepare(scratch)
+        guard isWholeDatabase else { return }
+        for name in leftovers.sorted() { omit("The table \(name)", because: "it is the rest of an unfinished restore") }
     }
 
     var hasDatabase: Bool { !listed.isEmpty }
@@ -34,13 +44,17 @@ struct RestoredObjects {
 
     mutating func omit(_ subject: String, because reason: String) { omissions.append("\(subject): \(reason).") }
 
-    /// Counts the object, or records why the server has refused it.
-    private mutating func attempt(_ kind: String, _ name: String, _ create: () throws(OperationFailure) -> Void) throws(OperationFailure) {
+    /// Counts the object, or records why the server has refused it and returns false.
+    @discardableResult private mutating func attempt(_ kind: String, _ name: String, _ create: () throws(OperationFailure) -> Void)
+        throws(OperationFailure) -> Bool
+    {
         do throws(OperationFailure) { try create() } catch {
-            guard !error.isTransient else { throw error }
-            return omit("The \(kind) \(name)", because: error.description)
+            guard !error.isTransient, !Self.shortageNumbers.contains(error.number) else { throw error }
+            omit("The \(kind) \(name)", because: error.description)
+            return false
         }
         counts[kind, default: 0] += 1
+        return true
     }
 
     /// Returns the definition without its foreign keys, which are added later. A single table uses no sequence, which may be gone.
@@ -59,7 +73,7 @@ struct RestoredObjects {
     // MARK: One table
 
     /// The keys are checked against today's parent rows. An object whose name is taken gets a suffix.
-    mutating func addToTable(foreignKeys addsKeys: Bool, triggers addsTriggers: Bool) throws(OperationFailure) {
+    mutating func add(toTable staged: QualifiedName, foreignKeys addsKeys: Bool, triggers addsTriggers: Bool) throws(OperationFailure) {
         let database: String = Quoting.stringLiteral(copy.database)
         let constraints: [String] = try live.textColumn(
             "SELECT CONSTRAINT_NAME FROM information_schema.REFERENTIAL_CONSTRAINTS WHERE CONSTRAINT_SCHEMA = \(database)")
@@ -72,10 +86,10 @@ struct RestoredObjects {
             var key: [DDLToken] = clause
             key[1].bytes = Array(Quoting.identifier(Self.freeName(clause[1].content, among: constraints)).utf8)
             if let (range, parent) = parent(of: clause) {
-                key.replaceSubrange(range, with: DDLToken.split(" " + (parent == original ? copy : parent).quoted))
+                key.replaceSubrange(range, with: DDLToken.split(" " + (parent == original ? staged : parent).quoted))
             }
-            try attempt("foreign key", clause[1].content) { [live, copy] () throws(OperationFailure) in
-                try live.run(bytes: "ALTER TABLE \(copy.quoted) ADD ".utf8 + key.bytes)
+            try attempt("foreign key", clause[1].content) { [live] () throws(OperationFailure) in
+                try live.run(bytes: "ALTER TABLE \(staged.quoted) ADD ".utf8 + key.bytes)
             }
         }
         let taken: [String] = try live.textColumn("SELECT TRIGGER_NAME FROM information_schema.TRIGGERS WHERE TRIGGER_SCHEMA = \(database)")
@@ -84,7 +98,7 @@ struct RestoredObjects {
                 omit("The trigger \(trigger.name)", because: isMoved ? "it would look for its tables in another database" : "--triggers restores it")
                 continue
             }
-            try create(trigger, as: Self.freeName(trigger.name, among: taken), on: copy.table)
+            try create(trigger, as: Self.freeName(trigger.name, among: taken), on: (staged.table, copy.table))
         }
     }
 
@@ -105,7 +119,7 @@ struct RestoredObjects {
 
     // MARK: A database
 
-    mutating func createDatabaseAndSequences() throws(OperationFailure) {
+    mutating func createDatabaseAndSequences(in staging: inout StagingArea) throws(OperationFailure) {
         let options: String = ["collation": "COLLATE", "comment": "COMMENT"].map { "\($1) \(Quoting.stringLiteral(listed[0].attributes[$0] ?? ""))" }
             .joined(separator: " ")
         let database: String = Quoting.identifier(copy.database)
@@ -115,42 +129,66 @@ struct RestoredObjects {
         for var sequence in listed where sequence.kind == .sequence {
             try sequence.read(from: scratch)
             let state: [String] = try scratch.textRows("SELECT * FROM \(sequence.quotedName)").first?.compactMap { Int128($0)?.description } ?? []
-            sequence.database = copy.database
-            try sequence.create(on: live)
-            try live.run("INSERT INTO \(sequence.quotedName) VALUES (\(state.joined(separator: ", ")))")
+            let staged: QualifiedName = staging.add(sequence.name)
+            // The name follows CREATE SEQUENCE.
+            var tokens: [DDLToken] = DDLToken.split(sequence.sql.bytes)
+            tokens[2].bytes = Array(staged.quoted.utf8)
+            try live.run(bytes: tokens.bytes)
+            try live.run("INSERT INTO \(staged.quoted) VALUES (\(state.joined(separator: ", ")))")
             if let mark = marks[ObjectName(database: original.database, name: sequence.name)] {
-                try live.run(SequenceMarks.advanceSQL(ObjectName(database: copy.database, name: sequence.name), to: mark))
+                try live.run(SequenceMarks.advanceSQL(ObjectName(database: staged.database, name: staged.table), to: mark))
             }
+            try staging.addPlaceholder(forSequence: sequence.name, on: live)
             counts["sequence", default: 0] += 1
         }
     }
 
     /// The rows are those of one moment, so the keys among them are not checked again.
-    mutating func addToDatabase() throws(OperationFailure) {
+    mutating func addForeignKeys(in staging: StagingArea) throws(OperationFailure) {
         try live.run("USE \(Quoting.identifier(copy.database))", "SET SESSION system_versioning_alter_history=KEEP")
-        for (table, key) in foreignKeys {
-            let isOutside: Bool = parent(of: key)?.1.database != original.database
+        for (table, clause) in foreignKeys {
+            guard let child = staging[table] else { preconditionFailure("definition(of:) is called only for staged tables") }
+            let isOutside: Bool = parent(of: clause)?.1.database != original.database
             guard !isOutside || !isMoved else {
-                omit("The foreign key \(key[1].content)", because: "it would tie the copy to another database")
+                omit("The foreign key \(clause[1].content)", because: "it would tie the copy to another database")
                 continue
             }
+            var key: [DDLToken] = clause
+            if !isOutside, let (range, parent) = parent(of: clause), let staged = staging[parent.table] {
+                key.replaceSubrange(range, with: DDLToken.split(" " + staged.quoted))
+            }
             try live.run("SET SESSION foreign_key_checks=\(isOutside ? 1 : 0)")
-            try attempt("foreign key", key[1].content) { [live] () throws(OperationFailure) in
-                try live.run(bytes: "ALTER TABLE \(Quoting.identifier(table)) ADD ".utf8 + key.bytes)
+            try attempt("foreign key", clause[1].content) { [live] () throws(OperationFailure) in
+                try live.run(bytes: "ALTER TABLE \(child.quoted) ADD ".utf8 + key.bytes)
             }
         }
-        for program in listed where program.kind.isProgram && program.kind != .view {
-            try create(program, as: program.name, on: program.triggerTable)
+    }
+
+    /// A trigger may call a routine, so all of them exist before the tables are published.
+    mutating func addTriggersRoutinesAndEvents(in staging: StagingArea) throws(OperationFailure) {
+        for trigger in listed where trigger.kind == .trigger {
+            guard let table = trigger.triggerTable, let staged = staging[table] else {
+                omit("The trigger \(trigger.name)", because: "its table is left out")
+                continue
+            }
+            try create(trigger, as: trigger.name, on: (staged.table, table))
         }
+        for program in listed where program.kind.isProgram && program.owner == nil {
+            var created: Definition = program
+            created.database = copy.database
+            // The statement may take effect although its connection fails.
+            createdPrograms.append(created)
+            if try !create(program, as: program.name, on: nil) { createdPrograms.removeLast() }
+        }
+    }
+
+    /// The server creates a view only if its tables exist under their final names.
+    mutating func addViews() throws(OperationFailure) {
         // A view needs the views that it reads, so the failed ones are repeated while any other succeeds.
         var views: [Definition] = listed.filter { $0.kind == .view }
         while case let (count, omitted) = (views.count, omissions.count), count > 0 {
             var failed: [Definition] = []
-            for view in views {
-                let before: Int = omissions.count
-                try create(view, as: view.name, on: nil)
-                if omissions.count > before { failed.append(view) }
-            }
+            for view in views where try !create(view, as: view.name, on: nil) { failed.append(view) }
             guard failed.count < count else { return }
             omissions.removeSubrange(omitted...)
             views = failed
@@ -159,14 +197,15 @@ struct RestoredObjects {
 
     // MARK: Programs
 
-    private mutating func create(_ found: Definition, as name: String, on table: String?) throws(OperationFailure) {
+    /// Returns false if the program is left out.
+    @discardableResult private mutating func create(_ found: Definition, as name: String, on table: TableNames?) throws(OperationFailure) -> Bool {
         var program: Definition = found
         // The server then prints a view without the name of its database, unless it reads another too.
         try scratch.run("USE \(Quoting.identifier(original.database))")
         let (scratch, live, original, copy, isChecked): (BlockingConnection, BlockingConnection, QualifiedName, QualifiedName, Bool) = (
             scratch, live, original, copy, isMoved && isWholeDatabase
         )
-        try attempt(found.kind.rawValue.lowercased(), found.name) { () throws(OperationFailure) in
+        let isCreated: Bool = try attempt(found.kind.rawValue.lowercased(), found.name) { () throws(OperationFailure) in
             try program.read(from: scratch)
             if let table { try Self.replaceHead(of: &program, name: name, table: table) }
             if program.kind == .event { try Self.disable(&program) }
@@ -177,6 +216,7 @@ struct RestoredObjects {
             try program.create(on: live)
         }
         if found.kind == .event { omit("The status of the event \(found.name)", because: "it is disabled, so that it cannot repeat an accident") }
+        return isCreated
     }
 
     /// A string can have dynamic SQL, so any text counts in which a dot or a comment follows the name.
@@ -188,15 +228,15 @@ struct RestoredObjects {
     }
 
     /// The text has the names as the client wrote them, with or without their database.
-    private static func replaceHead(of trigger: inout Definition, name: String, table: String) throws(OperationFailure) {
+    private static func replaceHead(of trigger: inout Definition, name: String, table: TableNames) throws(OperationFailure) {
         let tokens: [DDLToken] = DDLToken.split(trigger.sql.bytes)
         let isUTF8: Bool = trigger.session["character_set_client"]?.hasPrefix("utf8") == true
         guard let start = tokens.firstIndex(where: { $0.word == "trigger" }), let row = tokens.range(of: "for each row"), start < row.lowerBound,
             let timing = tokens[start..<row.lowerBound].firstIndex(where: { $0.word == "before" || $0.word == "after" }),
-            let on = tokens[timing..<row.lowerBound].firstIndex(where: { $0.word == "on" }), isUTF8 || (name + table).allSatisfy(\.isASCII)
+            let on = tokens[timing..<row.lowerBound].firstIndex(where: { $0.word == "on" }), isUTF8 || (name + table.published).allSatisfy(\.isASCII)
         else { throw OperationFailure("its names cannot be replaced") }
         let head: [UInt8] =
-            tokens[...start].bytes + " \(Quoting.identifier(name)) ".utf8 + tokens[timing...on].bytes + " \(Quoting.identifier(table)) ".utf8
+            tokens[...start].bytes + " \(Quoting.identifier(name)) ".utf8 + tokens[timing...on].bytes + " \(Quoting.identifier(table.staged)) ".utf8
         trigger.sql = DDLText(head + trigger.sql.bytes.dropFirst(tokens[..<row.lowerBound].bytes.count))
     }
 

@@ -3,13 +3,24 @@ package import BlockingClient
 import ClusterModel
 
 /// Copies a table or a whole database from a restored server into the live cluster, under a name that is free.
+///
+/// Applications see the tables, with their rows, keys and triggers, all at once or not at all (`StagingArea`).
 package struct TableRestore: Sendable {
     package typealias Progress = (String) throws(OperationFailure) -> Void
+    package typealias Connector = () throws(OperationFailure) -> BlockingConnection
+
+    /// The restored server.
+    struct Source {
+        let position: Position
+        let time: Moment
+        /// The tables that lack rows, as `EmptiedTables` names them.
+        var emptiedTables: [String] = []
+        var skippedTables: SkippedTables = SkippedTables()
+        let connect: Connector
+    }
 
     /// Other engines keep their rows in memory, in other tables or on other servers.
     private static let storingEngines: Set<String> = ["InnoDB", "MyISAM", "Aria", "ARCHIVE", "CSV"]
-
-    private static let partialName: String = "ddbnode_partial_restore"
 
     private let request: TableRestoreRequest
 
@@ -17,23 +28,31 @@ package struct TableRestore: Sendable {
 
     private var copy: QualifiedName { request.copy }
     private var isWholeDatabase: Bool { request.table.table.isEmpty }
+    private var quotedCopy: String { isWholeDatabase ? Quoting.identifier(copy.database) : copy.quoted }
 
     package func check(on live: BlockingConnection) throws(OperationFailure) {
-        // The job may have waited through a switchover. A later one ends the connection.
-        guard try live.textValue("SELECT @@GLOBAL.read_only") == "0" else { throw OperationFailure("this node is no longer master; run it again") }
+        try Self.requireMaster(live)
         guard !copy.database.isEmpty, !Table.systemDatabases.contains(copy.database), copy.table.isEmpty == isWholeDatabase, copy.table.count <= 64
         else {
             throw OperationFailure(
                 "the new name must be \(isWholeDatabase ? "a database" : "database.table"), outside the system databases, with at most 64 characters")
         }
+        guard !StagingArea.isTemporary(copy.table) else { throw OperationFailure("the restore itself uses that name; choose another one with --as") }
+        let database: String = try Self.stored(copy.database, on: live)
+        let leftovers: Set<String> = try StagingArea.leftovers(in: database, on: live)
         let names: [String] = [copy.database, copy.table].map { Quoting.stringLiteral($0) }
         let isTaken: Bool =
             isWholeDatabase
-            ? try Definition.list(on: live, in: Self.stored(copy.database, on: live)).contains { $0.kind != .database }
+            ? try Definition.list(on: live, in: database).contains { $0.kind != .database && !leftovers.contains($0.owner?.table ?? "") }
             : try !live.rows("SELECT 1 FROM information_schema.TABLES WHERE TABLE_SCHEMA = \(names[0]) AND TABLE_NAME = \(names[1])").isEmpty
         guard isTaken else { return }
-        throw OperationFailure(
-            "\(isWholeDatabase ? Quoting.identifier(copy.database) : copy.quoted) exists, and is never overwritten; choose another name with --as")
+        let alternative: String = isWholeDatabase && !leftovers.isEmpty ? ", or drop it if it has only the rest of an unfinished restore" : ""
+        throw OperationFailure("\(quotedCopy) exists, and is never overwritten; choose another name with --as\(alternative)")
+    }
+
+    /// The job may have waited through a switchover. A later one ends the connection.
+    private static func requireMaster(_ live: BlockingConnection) throws(OperationFailure) {
+        guard try live.textValue("SELECT @@GLOBAL.read_only") == "0" else { throw OperationFailure("this node is no longer master; run it again") }
     }
 
     private static func stored(_ name: String, on server: BlockingConnection) throws(OperationFailure) -> String {
@@ -41,101 +60,143 @@ package struct TableRestore: Sendable {
     }
 
     /// - Parameter connect: opens a connection to the live database.
-    package func run(from restored: RestoredDatabase, connect: () throws(OperationFailure) -> BlockingConnection, progress: Progress)
-        throws(OperationFailure) -> RestoredTable
-    {
-        let (scratch, live): (BlockingConnection, BlockingConnection) = (try restored.connect(), try connect())
+    package func run(from restored: RestoredDatabase, connect: Connector, progress: Progress) throws(OperationFailure) -> RestoredTable {
+        let source: Source = Source(
+            position: restored.position, time: restored.time, emptiedTables: restored.incompleteTables, skippedTables: restored.skippedTables,
+            connect: restored.connect)
+        return try run(from: source, connect: connect, progress: progress)
+    }
+
+    func run(from source: Source, connect: Connector, progress: Progress) throws(OperationFailure) -> RestoredTable {
+        let scratch: BlockingConnection = try source.connect()
+        let live: BlockingConnection = try connect()
         // The restore has taken time, in which a client may have used the name.
         try check(on: live)
         let original: QualifiedName = QualifiedName(
             database: try Self.stored(request.table.database, on: scratch), table: try Self.stored(request.table.table, on: scratch))
-        var objects: RestoredObjects = try RestoredObjects(original, as: copy, scratch: restored.connect(), live: connect())
-        let rowCount: Int
-        if isWholeDatabase {
-            rowCount = try copyDatabase(original.database, restored, scratch, live, &objects, progress)
-        } else {
-            guard let table = try Table.named(database: original.database, name: original.table, on: scratch),
-                !Table.systemDatabases.contains(table.database)
-            else {
-                throw OperationFailure("\(original.quoted) did not exist at \(restored.position), or was a view or a sequence")
+        var objects: RestoredObjects = try RestoredObjects(original, as: copy, scratch: source.connect(), live: connect())
+        let tables: [Table] = try isWholeDatabase ? tables(of: original, source, scratch, objects) : [table(original, source, scratch)]
+        var staging: StagingArea = StagingArea(in: try Self.stored(copy.database, on: live))
+        var rowCount: Int = 0
+        do throws(OperationFailure) {
+            try staging.dropLeftovers(on: live)
+            if isWholeDatabase {
+                try objects.createDatabaseAndSequences(in: &staging)
+                rowCount = try stage(tables, source, scratch, live, &objects, &staging, progress)
+                try objects.addForeignKeys(in: staging)
+                try objects.addTriggersRoutinesAndEvents(in: staging)
+            } else {
+                try live.run("CREATE DATABASE IF NOT EXISTS \(Quoting.identifier(copy.database))")
+                let staged: QualifiedName = staging.add(copy.table)
+                rowCount = try copyRows(of: tables[0], objects.definition(of: tables[0]), into: staged, scratch, live, progress)
+                try objects.add(toTable: staged, foreignKeys: request.keepsForeignKeys, triggers: request.keepsTriggers)
             }
-            if let reason = Self.lackOfRows(table, in: restored) { throw OperationFailure(reason) }
-            try live.run("CREATE DATABASE IF NOT EXISTS \(Quoting.identifier(copy.database))")
-            rowCount = try copyRows(of: table, objects.definition(of: table), as: copy, scratch, live, progress)
-            try objects.addToTable(foreignKeys: request.keepsForeignKeys, triggers: request.keepsTriggers)
-        }
-        var result: RestoredTable = RestoredTable(rowCount: rowCount, position: "\(restored.position)", time: restored.time.text)
-        (result.objects, result.omissions) = (objects.summary, objects.omissions)
+            try staging.publish(on: live)
+            if isWholeDatabase {
+                try objects.addViews()
+                try staging.dropLeftovers(on: live)
+            }
+        } catch { throw error.adding(cleanUp(staging, objects.createdPrograms, connect: connect)) }
+        var result: RestoredTable = RestoredTable(rowCount: rowCount, position: "\(source.position)", time: source.time.text)
+        result.objects = objects.summary
+        result.omissions = source.skippedTables.notes + objects.omissions
         return result
     }
 
-    private static func lackOfRows(_ table: Table, in restored: RestoredDatabase) -> String? {
+    /// Removes what a failed restore has not published, and returns a sentence about what is left.
+    private func cleanUp(_ staging: StagingArea, _ programs: [Definition], connect: Connector) -> String {
+        do throws(OperationFailure) {
+            let live: BlockingConnection = try connect()
+            try Self.requireMaster(live)
+            let isWithdrawn: Bool = try staging.withdraw(on: live)
+            // The server accepts the DROP of a package only in that mode.
+            for program in programs.reversed() where isWithdrawn {
+                let mode: String = [.package, .packageBody].contains(program.kind) ? "ORACLE" : ""
+                try live.run("SET SESSION sql_mode='\(mode)'", "DROP \(program.kind.rawValue) IF EXISTS \(program.quotedName)")
+            }
+            try staging.dropLeftovers(on: live)
+            guard !isWithdrawn else { return "nothing was restored" }
+            let views: String = ", but views may be missing; restore the database under another name to get their definitions"
+            return isWholeDatabase ? "\(quotedCopy) has all of its tables\(views)" : "\(quotedCopy) is complete nevertheless"
+        } catch {
+            return
+                "\(quotedCopy) has either all of its rows, keys and triggers or none; run the command again, which also removes the temporary tables"
+        }
+    }
+
+    private func table(_ original: QualifiedName, _ source: Source, _ scratch: BlockingConnection) throws(OperationFailure) -> Table {
+        guard let table = try Table.named(database: original.database, name: original.table, on: scratch),
+            !Table.systemDatabases.contains(table.database)
+        else {
+            throw OperationFailure("\(original.quoted) did not exist at \(source.position), or was a view or a sequence")
+        }
+        if let reason = Self.lackOfRows(table, in: source) { throw OperationFailure(reason) }
+        if let gtid = source.skippedTables.since[original] {
+            throw OperationFailure("the archive's rows do not fit \(original.quoted) from \(gtid) on; restore it with --before-gtid \(gtid)")
+        }
+        return table
+    }
+
+    private func tables(of original: QualifiedName, _ source: Source, _ scratch: BlockingConnection, _ objects: RestoredObjects)
+        throws(OperationFailure) -> [Table]
+    {
+        let database: String = original.database
+        guard !Table.systemDatabases.contains(database) else { throw OperationFailure("only a restore of the cluster brings back a system database") }
+        guard objects.hasDatabase else {
+            throw OperationFailure("the database \(Quoting.identifier(database)) did not exist at \(source.position)")
+        }
+        return try Table.all(in: database, on: scratch).filter { !StagingArea.isTemporary($0.name) }
+    }
+
+    private static func lackOfRows(_ table: Table, in source: Source) -> String? {
         guard storingEngines.contains(table.engine) else {
             return "a backup does not have the rows of \(table.quotedName), whose engine is \(table.engine)"
         }
         let name: String = EmptiedTables.name(table.database, table.name)
-        return restored.incompleteTables.contains(name) ? EmptiedTables.explanation(name) : nil
+        return source.emptiedTables.contains(name) ? EmptiedTables.explanation(name) : nil
     }
 
-    private func copyDatabase(
-        _ database: String, _ restored: RestoredDatabase, _ scratch: BlockingConnection, _ live: BlockingConnection, _ objects: inout RestoredObjects,
-        _ progress: Progress
+    /// Returns the number of rows.
+    private func stage(
+        _ tables: [Table], _ source: Source, _ scratch: BlockingConnection, _ live: BlockingConnection, _ objects: inout RestoredObjects,
+        _ staging: inout StagingArea, _ progress: Progress
     ) throws(OperationFailure) -> Int {
-        guard !Table.systemDatabases.contains(database) else { throw OperationFailure("only a restore of the cluster brings back a system database") }
-        guard objects.hasDatabase else {
-            throw OperationFailure("the database \(Quoting.identifier(database)) did not exist at \(restored.position)")
-        }
         var rowCount: Int = 0
-        do throws(OperationFailure) {
-            try objects.createDatabaseAndSequences()
-            if try Table.named(database: database, name: Self.partialName, on: scratch) != nil {
-                objects.omit("The table \(Self.partialName)", because: "it is the rest of an unfinished restore")
+        for (index, table) in tables.enumerated() {
+            if let reason = Self.lackOfRows(table, in: source) {
+                let isMemory: Bool = table.engine == "MEMORY"
+                if isMemory { try live.run(bytes: objects.definition(of: table).statement(named: staging.add(table.name).quoted)) }
+                objects.omit(isMemory ? "The rows of \(table.name)" : "The table \(table.name)", because: reason)
+                continue
             }
-            let tables: [Table] = try Table.all(in: database, on: scratch).filter { $0.name != Self.partialName }
-            for (index, table) in tables.enumerated() {
-                let name: QualifiedName = QualifiedName(database: copy.database, table: table.name)
-                if let reason = Self.lackOfRows(table, in: restored) {
-                    if table.engine == "MEMORY" { try live.run(bytes: objects.definition(of: table).statement(named: name.quoted)) }
-                    objects.omit(table.engine == "MEMORY" ? "The rows of \(table.name)" : "The table \(table.name)", because: reason)
-                    continue
-                }
-                rowCount += try copyRows(of: table, objects.definition(of: table), as: name, scratch, live) { text throws(OperationFailure) in
-                    try progress("table \(index + 1) of \(tables.count): \(text)")
-                }
+            let staged: QualifiedName = staging.add(table.name)
+            rowCount += try copyRows(of: table, objects.definition(of: table), into: staged, scratch, live) { text throws(OperationFailure) in
+                try progress("table \(index + 1) of \(tables.count): \(text)")
             }
-            try objects.addToDatabase()
-        } catch { throw error.adding("\(Quoting.identifier(copy.database)) is incomplete, so drop it before you try again") }
+        }
         return rowCount
     }
 
-    /// The rows go into a table with a temporary name, so that a failure leaves nothing that looks complete. Returns their number.
+    /// Creates the table, fills it, and compares it with the restored one. Returns the number of rows.
     private func copyRows(
-        of found: Table, _ definition: TableDefinition, as name: QualifiedName, _ scratch: BlockingConnection, _ live: BlockingConnection,
+        of found: Table, _ definition: TableDefinition, into staged: QualifiedName, _ scratch: BlockingConnection, _ live: BlockingConnection,
         _ progress: Progress
     ) throws(OperationFailure) -> Int {
         var table: Table = found
         // The copy computes these columns again, so they are not compared.
         table.zonedColumns = []
-        let partial: String = QualifiedName(database: name.database, table: Self.partialName).quoted
-        try live.run("DROP TABLE IF EXISTS \(partial)")
-        try live.run(bytes: definition.statement(named: partial))
-        do throws(OperationFailure) {
-            let loader: RowLoader = try RowLoader([live])
-            defer { try? loader.finish() }
-            try scratch.run("SET SESSION character_set_results=binary")
-            try loader.copy(table, from: scratch, into: partial) { count throws(OperationFailure) in
-                try progress("\(count) of about \(table.rowCount) rows are copied")
-            }
-            try loader.finish()
-            let sums: [[String]] = try scratch.textRows(table.checksumSQL())
-            guard try live.textRows(table.checksumSQL(ofCopy: partial)) == sums else {
-                throw OperationFailure("the copy of \(table.quotedName) differs from the restored table")
-            }
-            try live.run("RENAME TABLE \(partial) TO \(name.quoted)")
-            return sums.first.flatMap { Int($0[0]) } ?? 0
-        } catch {
-            try? live.run("DROP TABLE IF EXISTS \(partial)")
-            throw error
+        try live.run(bytes: definition.statement(named: staged.quoted))
+        let loader: RowLoader = try RowLoader([live])
+        defer { try? loader.finish() }
+        try scratch.run("SET SESSION character_set_results=binary")
+        try loader.copy(table, from: scratch, into: staged.quoted) { count throws(OperationFailure) in
+            try progress("\(count) of about \(table.rowCount) rows are copied")
         }
+        try loader.finish()
+        let sums: [[String]] = try scratch.textRows(table.checksumSQL())
+        guard try live.textRows(table.checksumSQL(ofCopy: staged.quoted)) == sums else {
+            throw OperationFailure("the copy of \(table.quotedName) differs from the restored table")
+        }
+        return sums.first.flatMap { Int($0[0]) } ?? 0
     }
 }
