@@ -20,7 +20,8 @@ struct ReplayFailure {
     /// Explains why a transaction's rows are not given to the server.
     static func misfit(of table: QualifiedName, _ difference: String, in gtid: GTID, at time: Moment) -> OperationFailure {
         let isPlain: Bool = (table.database + table.table).allSatisfy { $0.isLetter || $0.isNumber || $0 == "_" }
-        let argument: String = isPlain ? table.description : "'\(table.quoted.replacing("'", with: #"'\''"#))'"
+        let escaped: String = table.quoted.unicodeScalars.map { $0 == "'" ? #"'\''"# : String($0) }.joined()
+        let argument: String = isPlain ? table.description : "'\(escaped)'"
         return OperationFailure(
             "the transaction \(gtid) of \(time.text) cannot be replayed: \(difference). The table's definition was changed without the log. "
                 + "A restore ends before that transaction with --before-gtid \(gtid), or restores everything but that table's later rows "

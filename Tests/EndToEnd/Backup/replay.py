@@ -58,12 +58,14 @@ def alter_unlogged_table(nodes: Cluster, node: Node, repository: Path) -> None:
 
 def change_shapes(nodes: Cluster, node: Node, repository: Path) -> None:
     """Logged DDL gives no false report, also between the parts of a transaction that is larger than the replay's buffer."""
-    node.run("CREATE DATABASE s", "USE s", "CREATE TABLE a (id INT PRIMARY KEY)", "INSERT INTO a VALUES (1)", "ALTER TABLE a ADD v TEXT FIRST",
-             "INSERT INTO a VALUES ('x', 2)", "CREATE TABLE b SELECT 1 AS id, 2 AS v", "CREATE OR REPLACE TABLE b SELECT id FROM a",
-             "RENAME TABLE a TO c, b TO a, c TO b", "INSERT INTO a VALUES (3)", "CREATE TABLE big (id INT PRIMARY KEY, v TEXT)",
-             "INSERT INTO big VALUES (0, '')", "ALTER TABLE b ADD UNIQUE (v)", "BEGIN", "INSERT INTO big SELECT seq, REPEAT('x', 60000) FROM seq_1_to_90",
-             "INSERT INTO b VALUES ('y', 4)", "COMMIT", "CREATE TABLE h (id INT) WITH SYSTEM VERSIONING", "CREATE SEQUENCE q", "BEGIN",
-             "INSERT INTO a VALUES (5)", "INSERT INTO h VALUES (NEXTVAL(q))", "COMMIT")
+    node.run("CREATE DATABASE s", "CREATE TABLE s.a (id INT PRIMARY KEY)", "INSERT INTO s.a VALUES (1)")
+    node.run("ALTER TABLE s.a ADD v TEXT FIRST", "INSERT INTO s.a VALUES ('x', 2)")
+    node.run("CREATE TABLE s.b SELECT 1 AS id, 2 AS v", "CREATE OR REPLACE TABLE s.b SELECT id FROM s.a")
+    node.run("USE s", "RENAME TABLE a TO c, b TO a, c TO b", "INSERT INTO a VALUES (3)")
+    node.run("CREATE TABLE s.big (id INT PRIMARY KEY, v TEXT)", "INSERT INTO s.big VALUES (0, '')", "ALTER TABLE s.b ADD UNIQUE (v)")
+    node.run("BEGIN", "INSERT INTO s.big SELECT seq, REPEAT('x', 60000) FROM s.seq_1_to_90", "INSERT INTO s.b VALUES ('y', 4)", "COMMIT")
+    node.run("CREATE TABLE s.h (id INT) WITH SYSTEM VERSIONING", "CREATE SEQUENCE s.q")
+    node.run("BEGIN", "INSERT INTO s.a VALUES (5)", "INSERT INTO s.h VALUES (NEXTVAL(s.q))", "COMMIT")
     archive(node)
     counts = "SELECT " + ", ".join(f"(SELECT COUNT(*) FROM s.{table})" for table in ("a", "b", "big", "h"))
     require(restored_values(nodes, repository, sql=counts) == [["4", "3", "91", "1"]], "the restore lacks rows")
