@@ -112,6 +112,26 @@ final class Driver {
         }
     }
 
+    /// Describes each result of a request: its rows or its counts, and the error that ends it.
+    func results(of sql: String) -> [String] {
+        var results: [String] = []
+        var status = mysql_real_query(mysql, sql, UInt(sql.utf8.count))
+        while status == 0 {
+            if let result = mysql_store_result(mysql) {
+                defer { mysql_free_result(result) }
+                var rows: [String] = []
+                while let row = mysql_fetch_row(result) {
+                    rows.append((0..<Int(mysql_num_fields(result))).map { row[$0].map { String(cString: $0) } ?? "-" }.joined(separator: "|"))
+                }
+                results.append(rows.joined(separator: ","))
+            } else if mysql_errno(mysql) == 0 {
+                results.append("ok \(affected) id \(insertID) warnings \(warnings)\(isInTransaction ? " open" : "")")
+            }
+            status = mysql_errno(mysql) != 0 ? 1 : mysql_more_results(mysql) == 0 ? -1 : mysql_next_result(mysql)
+        }
+        return status > 0 ? results + ["error \(mysql_errno(mysql))"] : results
+    }
+
     /// Calls `onRow` with each row's first field as soon as it arrives, as a streaming driver does.
     func stream(_ sql: String, onRow: (String) throws -> Void) throws {
         guard mysql_real_query(mysql, sql, UInt(sql.utf8.count)) == 0, let result = mysql_use_result(mysql) else { throw Self.error(of: mysql) }

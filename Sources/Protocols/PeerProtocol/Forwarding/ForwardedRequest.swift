@@ -39,11 +39,13 @@ package enum ForwardedRequest: Equatable, Sendable {
     case keepAlive
     /// The session was killed, so the end of the connection, which follows, also stops a running write. This has no reply.
     case kill
+    /// Another statement of the client's request follows the next one, so the session keeps its database connection. This has no reply.
+    case moreStatements
 
     enum Kind: UInt8 {
         case preparation = 1, execution, fetch, closeCursor, fieldList, loginOptions, login, filePart, interruption, commitID, identity, runOptions
         case query, transactionID, consistency, outcome, relayedLogin, authResponse, database, checkNames, endSession, beginSession
-        case keepAlive, kill
+        case keepAlive, kill, moreStatements
     }
 
     /// Whether a frame that begins with this byte is a statement, which may be answered with an error instead of being read.
@@ -78,6 +80,7 @@ package enum ForwardedRequest: Equatable, Sendable {
         case .beginSession: .beginSession
         case .keepAlive: .keepAlive
         case .kill: .kill
+        case .moreStatements: .moreStatements
         case .database: .database([UInt8](reader.unreadBytes))
         case .checkNames: .checkNames(Set(reader.unreadBytes.split(separator: 0).map { String(decoding: $0, as: UTF8.self) }))
         case .commitID: TransactionID(reader.remainingText).map { .commitID($0) }
@@ -160,6 +163,7 @@ package enum ForwardedRequest: Equatable, Sendable {
         case .beginSession: begin(.beginSession)
         case .keepAlive: begin(.keepAlive)
         case .kill: begin(.kill)
+        case .moreStatements: begin(.moreStatements)
         }
     }
 

@@ -78,7 +78,7 @@ extension ClientRequest {
         case .transactionID(let id)?: self = .command(.id(id))
         case .consistency(let level)?: self = .command(.consistency(level))
         case .outcome(let id)?: self = .command(.outcome(id))
-        case .filePart?, .interruption?, .authResponse?, .keepAlive?, .kill?: return nil
+        case .filePart?, .interruption?, .authResponse?, .keepAlive?, .kill?, .moreStatements?: return nil
         case nil, .endSession?, .beginSession?: self = .fatal(Self.invalidRequest)
         }
     }
