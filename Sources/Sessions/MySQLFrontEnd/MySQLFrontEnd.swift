@@ -247,6 +247,14 @@ final class MySQLFrontEnd: ChannelHandler, FrontEnd {
         }
     }
 
+    func adapted(laterStatement sql: [UInt8]) -> [UInt8] {
+        var tracking: SessionTracking = replies.sessionTracking
+        let rewritten: [UInt8] = tracking.extractSettings(from: sql, session.lexicalMode)
+        // A request that begins with SET has the node's values already, and they are not the client's choice.
+        if rewritten != sql { replies.sessionTracking = tracking }
+        return rewritten
+    }
+
     private func enqueueFlush(_ what: UInt8) {
         let names = ServerCapabilities.flushOptions(what)
         guard let last = names.last else { return refuse(1047, "08S01", "Unknown command: FLUSH by bits \(what)") }

@@ -24,7 +24,7 @@ extension Classification {
 
     /// Whether the statement runs at one instant, so that pinning its time changes nothing for the client.
     package var isPinnable: Bool {
-        statementCount == 1 && (rowChange != nil || classes.isSubset(of: [StatementClasses(.read), StatementClasses(.lockingRead)]))
+        (rowChange != nil || classes.isSubset(of: [StatementClasses(.read), StatementClasses(.lockingRead)]))
             && sessionFacts.isDisjoint(with: [.readsDiagnostics, .callsFunction, .callsRoutine, .executesPrepared, .setsForStatement])
     }
 
@@ -34,7 +34,7 @@ extension Classification {
     }
 
     /// Whether a part of the reply may precede its end.
-    package var mayHaveResultsBeforeEnd: Bool { statementCount > 1 || rowChange == nil || hasReturningClause }
+    package var mayHaveResultsBeforeEnd: Bool { rowChange == nil || hasReturningClause }
 
     var writesOrControlsTransaction: Bool { isWrite || transactionVerb != nil }
 
@@ -80,7 +80,7 @@ extension Classification {
 
     package var mayCommitTransaction: Bool {
         if !sessionFacts.isDisjoint(with: [.implicitlyCommits, .callsRoutine, .executesPrepared]) || classes.contains(.opaque) { return true }
-        if classes.contains(.transaction), statementCount > 1 || transactionVerb == nil { return true }
+        if classes.contains(.transaction), transactionVerb == nil { return true }
         return transactionVerb?.commits ?? false
     }
 

@@ -8,11 +8,13 @@ import StatementGate
 ///                 ▲                                                                     ├─► resolvingCommit ─► idle
 ///                 └───────────────────── backingOff ◄──────── no master yet ────────────┘
 ///
-/// Each statement ends with exactly one `Action.reply`. An event that does not fit the phase is ignored.
+/// Each text ends with exactly one `Action.reply` or `Action.split`. An event that does not fit the phase is ignored.
 package struct SessionMachine {
     package enum Action {
         /// Classify and check this SQL with the statement gate, then call `classified`.
         case classify([UInt8], StatementForm)
+        /// Pass the statements of this request to `statementReceived` one by one. The request itself gets no reply.
+        indirect case split([UInt8], number: UInt64, RunOptions)
         /// Call `backoffEnded` after this time.
         case backOff(milliseconds: Int)
         /// Ask flow control how long the write must wait, then call `admissionScheduled`.
@@ -147,6 +149,7 @@ package struct SessionMachine {
 
     package mutating func classified(_ verdict: GateVerdict, _ context: SessionContext) -> [Action] {
         guard case .classifying = phase else { return [] }
+        if verdict.hasSeveralStatements { return splitRequest() }
         if let sql = verdict.statement?.sql { request.sql = sql }
         if killedRequestNumber == request.number { request.masterWaitDeadlineMs = 0 }
         if request.isFirstAttempt {
@@ -269,6 +272,7 @@ package struct SessionMachine {
 
     /// Records a KILL of the request. If the request has not run yet, it never will.
     package mutating func markKilled(request number: UInt64) { killedRequestNumber = number }
+    package func isKilled(request number: UInt64) -> Bool { killedRequestNumber == number }
 
     /// Called when a KILL has cancelled the wait that `Action.awaitPosition` began.
     package mutating func positionWaitInterrupted() -> [Action] {
@@ -330,6 +334,14 @@ package struct SessionMachine {
         return [.classify(request.sql, request.form)]
     }
 
+    private mutating func splitRequest() -> [Action] {
+        if let id = request.transactionID { return replyWithError(TransactionIDPlan.refusal(of: id, because: "this is more than one statement")) }
+        let action: Action = .split(request.sql, number: request.number, request.options)
+        phase = .idle
+        request = Request()
+        return [action]
+    }
+
     private mutating func retryStatement(_ context: SessionContext) -> [Action] {
         request.isFirstAttempt = false
         request.modeBeforeSetting = nil
@@ -362,7 +374,7 @@ package struct SessionMachine {
         if let error = verdict.refusal {
             // No master is known, so this node may soon be elected and then accept the statement.
             if context.node.role == .slave, !context.node.knowsMaster, verdict.isAllowedOnMaster, let wait = backOff(context) { return wait }
-            return state.wantsSyntaxCheck(of: request.sql, request.form, refusedWith: error)
+            return state.wantsSyntaxCheck(of: request.sql, request.form, verdict)
                 ? checkSyntax(refusedWith: error, context) : replyWithError(error)
         }
         guard var statement = verdict.statement else { preconditionFailure("the gate refuses a text that it cannot classify") }
@@ -447,7 +459,7 @@ package struct SessionMachine {
         case .localAndReplayedOnMaster:
             request.modeBeforeSetting = context.connection.lexicalMode
             // Only a subquery or a stored function can read data.
-            let mayReadData = statement.sql.contains(UInt8(ascii: "(")) || statement.classification.statementCount > 1
+            let mayReadData = statement.sql.contains(UInt8(ascii: "("))
             return mayReadData ? runConsistentRead(statement, context) : runLocally(statement, context)
         case .master: return forwardToMaster(statement, context)
         case .masterWithLocalCounts: return forwardWithLocalCounts(statement, context)
@@ -472,7 +484,7 @@ package struct SessionMachine {
         }
     }
 
-    /// Reads the counts locally, and writes them into the text. That reaches only its first statement, so any other read is refused.
+    /// Reads the counts locally, and writes them into the text. That reaches only the start of a compound statement, so any other read is refused.
     private mutating func forwardWithLocalCounts(_ statement: Statement, _ context: SessionContext) -> [Action] {
         let counts: EarlierCounts = EarlierValues(statement.sql, statement.classification, mode: context.connection.lexicalMode).counts
         if counts.isEmpty { return forwardToMaster(statement, context) }

@@ -67,7 +67,7 @@ extension Statement {
     /// Whether this is one query, row change, BEGIN, COMMIT or ROLLBACK that neither uses nor leaves session state, and needs no check.
     package var isPlain: Bool {
         let kind: Classification = classification
-        guard kind.statementCount == 1, kind.sessionFacts.isEmpty, !kind.hasCompoundStatement, !kind.readsMetadata, !kind.hasReturningClause,
+        guard kind.sessionFacts.isEmpty, !kind.hasCompoundStatement, !kind.readsMetadata, !kind.hasReturningClause,
             !kind.needsDeterminismCheck, hasPlainForm
         else { return false }
         switch kind.transactionVerb {

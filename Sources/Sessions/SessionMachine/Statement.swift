@@ -2,7 +2,7 @@ package import ClusterModel
 package import MySQLProtocol
 package import StatementGate
 
-/// A client's statement and its classification. It is a class so that passing it on copies nothing.
+/// One statement of a client, and its classification. It is a class so that passing it on copies nothing.
 package final class Statement: Sendable {
     package let sql: [UInt8]
     package let classification: Classification
@@ -19,7 +19,7 @@ package final class Statement: Sendable {
     /// Whether the statement changes autocommit and no other variable.
     var setsOnlyAutocommit: Bool {
         guard case .setAutocommit? = classification.transactionVerb else { return false }
-        return classification.statementCount == 1 && classification.sessionFacts == .setsSessionVariable && !sql.contains(UInt8(ascii: ","))
+        return classification.sessionFacts == .setsSessionVariable && !sql.contains(UInt8(ascii: ","))
     }
 
     /// Whether the statement may assign DEFAULT. The classifier treats `SET autocommit=DEFAULT` as switching autocommit on.
@@ -38,7 +38,7 @@ package final class Statement: Sendable {
         let kind = classification
         let queries: StatementClasses = [StatementClasses(.read), StatementClasses(.lockingRead)]
         if !kind.sessionFacts.isDisjoint(with: [.callsRoutine, .executesPrepared]) { return true }
-        if kind.statementCount > 1 || kind.hasCompoundStatement { return !kind.classes.isDisjoint(with: queries) }
+        if kind.hasCompoundStatement { return !kind.classes.isDisjoint(with: queries) }
         guard kind.classes.isSubset(of: queries) else { return false }
         return !kind.sessionFacts.contains(.readsDiagnostics) || !readsOnlyWarnings
     }
@@ -48,7 +48,7 @@ package final class Statement: Sendable {
         let kind = classification
         let facts: SessionFacts = [.setsSessionVariable, .setsCharset, .setsSQLMode, .setsReadWriteMode]
         let classes: StatementClasses = [StatementClasses(.session), StatementClasses(.transaction)]
-        guard kind.statementCount == 1, kind.classes.isSubset(of: classes), kind.sessionFacts.isSubset(of: facts) else { return false }
+        guard kind.classes.isSubset(of: classes), kind.sessionFacts.isSubset(of: facts) else { return false }
         // A subquery could reach a function through a view.
         return (kind.changesSettings || onlyChangesDatabase) && SessionFunctions.identifiers(in: sql, mode: .standard)?.contains("select") == false
     }
@@ -61,16 +61,14 @@ package final class Statement: Sendable {
 
     /// Whether a part of the statement may have committed or changed the session before an error.
     package var mayFailWithEffects: Bool {
-        form.executesStatement && (classification.mayCommit || classification.mayRunProgram || classification.statementCount > 1)
+        form.executesStatement && (classification.mayCommit || classification.mayRunProgram)
     }
 
-    /// Whether the statement is a single USE.
-    package var onlyChangesDatabase: Bool { classification.database != nil && classification.statementCount == 1 }
+    /// Whether the statement is a USE.
+    package var onlyChangesDatabase: Bool { classification.database != nil }
 
     /// Whether the statement reads only the previous statement's warnings or errors.
-    package var readsOnlyWarnings: Bool {
-        classification.statementCount == 1 && ["SHOW WARNINGS", "SHOW ERRORS", "SHOW COUNT"].contains(SQLText.firstWords(2, of: sql))
-    }
+    package var readsOnlyWarnings: Bool { ["SHOW WARNINGS", "SHOW ERRORS", "SHOW COUNT"].contains(SQLText.firstWords(2, of: sql)) }
 
     /// Whether the statement reads the previous statement's counts or warnings, and cannot reach a table.
     func readsOnlyDiagnostics(mode: LexicalMode) -> Bool {
@@ -95,6 +93,10 @@ package struct GateVerdict {
     package var refusal: ReplyError?
     /// Whether a master would accept the text that this slave refuses.
     package var isAllowedOnMaster = false
+    /// Whether the text is a request of several statements, which are judged one by one. The refusal then does not apply.
+    package var hasSeveralStatements: Bool = false
+    /// Whether the server will most likely find a syntax error in the first statement of the refused text.
+    package var suggestsSyntaxError: Bool = false
     /// The result under the lexical mode that the session has on the master. Nil unless that mode differs from the local one.
     package var resultInMasterMode: Result<Statement, ReplyError>?
 

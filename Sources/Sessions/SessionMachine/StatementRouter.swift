@@ -72,7 +72,7 @@ struct StatementRouter {
             let commits = kind.transactionVerb?.commits == true || kind.sessionFacts.contains(.implicitlyCommits)
             if kind.isWrite || commits && hasWrittenLocally { return .refused(error) }
         }
-        if statement.form.isText, kind.statementCount == 1, let wait = GTIDWait(statement.sql) { return .afterPosition(wait) }
+        if statement.form.isText, let wait = GTIDWait(statement.sql) { return .afterPosition(wait) }
         return consistency == .linearizable && (kind.mayReturnData || localPins.contains(.openHandlers)) ? .consistentRead : .local
     }
 
@@ -96,8 +96,7 @@ struct StatementRouter {
     }
 
     private func needsMaster(_ kind: Classification) -> Bool {
-        // Only the last transaction verb of several statements is known, and an earlier one may begin a write transaction.
-        if kind.isWrite || kind.statementCount > 1 && kind.transactionVerb != nil { return true }
+        if kind.isWrite { return true }
         if !kind.sessionFacts.isDisjoint(with: .needsMaster) || kind.changesSettings && !kind.assignments.isCopyable { return true }
         return mayHaveLastValuesOnMaster && (context.connection.isSQLAutoIsNullOn || !kind.sessionFacts.isDisjoint(with: .readsLastValues))
     }
@@ -106,9 +105,7 @@ struct StatementRouter {
     private func routeInLocalTransaction(_ statement: Statement) -> Route {
         let kind = statement.classification
         let isPreparation = statement.form.isPreparation
-        if kind.statementCount == 1, kind.transactionVerb == .begin(readOnly: false), !isPreparation,
-            localPins.isSubset(of: [.transaction, .variables])
-        {
+        if kind.transactionVerb == .begin(readOnly: false), !isPreparation, localPins.isSubset(of: [.transaction, .variables]) {
             return .afterLocalTransaction
         }
         if case .local = snapshotPlacement, !isPreparation, kind.isWrite || kind.assignsUserVariable {

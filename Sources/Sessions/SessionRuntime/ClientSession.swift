@@ -219,6 +219,7 @@ package final class ClientSession: IterationEndWork {
     package func accept(_ request: ForwardedRequest?) -> ClientRequest? {
         if case .filePart(let part)? = request { received(file: part) }
         if case .interruption? = request { interrupt() }
+        if case .moreStatements? = request { scope.connectionHold.statementWillBeFollowed() }
         if case .kill? = request { isKilled = true }
         if case .keepAlive? = request, isIdle { statementDriver.keepAlive() }
         if case .authResponse(let response)? = request { gatewayHandshake?.responseReceived(response, sequence: 0) }
@@ -369,6 +370,7 @@ package final class ClientSession: IterationEndWork {
             client?.beginChangeOfUser()
         case .malformed(let error):
             // The error stands for a statement, whose options must not reach the next one.
+            scope.connectionHold.statementEnded(hasFailed: true)
             setNextOptions(RunOptions())
             answer(error)
         case .fatal(let error):
@@ -550,6 +552,8 @@ package final class ClientSession: IterationEndWork {
 extension ClientSession: StatementPipeline {
     var lastRequestNumber: UInt64 { pipeline.lastReceivedNumber }
     var nextStatement: (sql: [UInt8], number: UInt64)? { pipeline.nextStatement.map { ($0, pipeline.lastBegunNumber + 1) } }
+
+    func adapted(_ sql: [UInt8]) -> [UInt8] { client?.adapted(laterStatement: sql) ?? sql }
 
     func beginNextStatement() {
         _ = pipeline.beginNextRequest()

@@ -15,10 +15,19 @@ struct SessionGate {
 
     private var environment: SessionEnvironment { scope.environment }
 
-    /// Returns the verdict, and the lexical mode in which the SQL was parsed.
+    private var lexicalModes: (primary: LexicalMode, other: LexicalMode?) {
+        let localMode: LexicalMode = connection.lexicalMode
+        return inPlace(&scope.state) { $0.lexicalModes(local: localMode) }
+    }
+
+    /// The mode in which the session's next statement is parsed.
+    var lexicalMode: LexicalMode { lexicalModes.primary }
+
+    func makeSplitter(_ sql: [UInt8]) -> RequestSplitter { RequestSplitter(sql, mode: lexicalMode, serverVersion: environment.node.databaseVersion) }
+
+    /// Returns the verdict, and the lexical mode in which the SQL was parsed. The verdict's statement is always a single one.
     func verdict(on text: [UInt8], _ form: StatementForm) -> (GateVerdict, LexicalMode) {
-        let localMode = connection.lexicalMode
-        let (mode, otherMode) = inPlace(&scope.state) { $0.lexicalModes(local: localMode) }
+        let (mode, otherMode) = lexicalModes
         // Some C programs count the terminator of their string.
         var sql = text.last == 0 ? Array(text.dropLast()) : text
         var reading = classifyText(sql, form, mode)
@@ -26,6 +35,7 @@ struct SessionGate {
             sql = rewritten
             reading = classifyText(rewritten, form, mode)
         }
+        if case .failure(let error) = reading { return (verdict(onUnclassified: sql, form, error), mode) }
         var verdict = GateVerdict(try? reading.get(), refusal: refusal(of: reading))
         if verdict.refusal != nil {
             verdict.isAllowedOnMaster = !environment.conditions.knowsMaster && refusal(of: reading, as: .master) == nil
@@ -38,11 +48,46 @@ struct SessionGate {
         return (verdict, mode)
     }
 
+    /// A text that is not one statement is refused, unless it can be split.
+    private func verdict(onUnclassified sql: [UInt8], _ form: StatementForm, _ error: ClassificationError) -> GateVerdict {
+        let maySplit: Bool = form.isText && allowsMultipleStatements
+        if !maySplit || obeysSlaveRules, let verdict = verdict(refusingWhole: sql, maySplit: maySplit) { return verdict }
+        var verdict: GateVerdict = GateVerdict(nil, refusal: refusal(of: .failure(error)))
+        verdict.suggestsSyntaxError = error.reason.suggestsSyntaxError
+        let isRequest: Bool = scope.splitRequest == nil && !scope.replies.isMuted
+        verdict.hasSeveralStatements = maySplit && isRequest && makeSplitter(sql).hasSeveralStatements(mode: lexicalMode)
+        return verdict
+    }
+
+    /// Judges all statements of a request before any runs, so that a request that a slave refuses has no effect.
+    private func verdict(refusingWhole sql: [UInt8], maySplit: Bool) -> GateVerdict? {
+        let modes: (primary: LexicalMode, other: LexicalMode?) = lexicalModes
+        let prepared: PreparedStatements = scope.state.preparedStatements(role: environment.role)
+        for mode in [modes.primary, modes.other].compactMap(\.self) {
+            let reading: ClassificationResult = sql.withUnsafeBytes { classify($0, mode: mode, prepared: prepared) }.map { Statement(sql, $0) }
+            guard let error = refusal(of: reading, maySplit: maySplit) else { continue }
+            var verdict: GateVerdict = GateVerdict(nil, refusal: error)
+            verdict.isAllowedOnMaster = !environment.conditions.knowsMaster && refusal(of: reading, as: .master, maySplit: maySplit) == nil
+            return verdict
+        }
+        return nil
+    }
+
+    private var obeysSlaveRules: Bool { !scope.state.isBoundToMaster && (scope.state.isForwarded || environment.role == .slave) }
+
+    private var allowsMultipleStatements: Bool {
+        guard scope.state.isDriverClient else { return environment.settings.session.allowsMultiStatements }
+        return environment.settings.mysql.allowsMultiStatements && scope.state.allowsMultipleStatements
+    }
+
+    /// Returns the refusal of a statement that `verdict` has accepted only on the condition that its procedures run no DDL.
+    func refusalIfCallReachesDDL(_ statement: Statement) -> ReplyError? { refusal(of: .success(statement), as: .master, gateOptions) }
+
     private func rewrite(_ statement: Statement) -> [UInt8]? {
         guard statement.classification.mayNeedRewriting else { return nil }
         let (sql, kind) = (statement.sql, statement.classification)
         // The node's connections allow several statements, so the client would get a result that it does not expect.
-        if let end = kind.semicolonBeforeComment, kind.statementCount == 1, scope.state.isDriverClient, !scope.state.allowsMultipleStatements {
+        if let end = kind.semicolonBeforeComment, scope.state.isDriverClient, !scope.state.allowsMultipleStatements {
             return Array(sql[..<end])
         }
         return kind.withExplicitSessionScope(sql) ?? (kind.namesDefiner && usesSharedPrivateAccount ? kind.replacingRootDefiner(sql) : nil)
@@ -75,27 +120,27 @@ struct SessionGate {
         let prepared = inPlace(&scope.state) { [role = environment.role] in $0.preparedStatements(role: role) }
         let result: Result<Classification, ClassificationError> =
             form.isText
-            ? sql.withUnsafeBytes { classify($0, mode: mode, prepared: prepared) }
+            ? sql.withUnsafeBytes { classify($0, mode: mode, prepared: prepared, isSingle: true) }
             : environment.classificationCache.classification(sql, mode: mode, prepared: prepared)
         return result.map { Statement(sql, $0, form: form) }
     }
 
-    private func refusal(of reading: ClassificationResult) -> ReplyError? {
+    private func refusal(of reading: ClassificationResult, maySplit: Bool = false) -> ReplyError? {
         // MariaDB gives this error for a text of only comments or semicolons.
         if case .failure(let error) = reading, error.reason == .empty {
             return ReplyError(number: 1065, state: "42000", message: Array("Query was empty".utf8))
         }
         // A forwarded statement is held to a slave's rules on the master too.
-        if scope.state.isBoundToMaster { return refusal(of: reading, as: .master) }
-        return (scope.state.isForwarded ? refusal(of: reading, as: .slave) : nil) ?? refusal(of: reading, as: environment.role)
+        if scope.state.isBoundToMaster { return refusal(of: reading, as: .master, maySplit: maySplit) }
+        if scope.state.isForwarded, let error = refusal(of: reading, as: .slave, maySplit: maySplit) { return error }
+        return refusal(of: reading, as: environment.role, maySplit: maySplit)
     }
 
-    private func refusal(of reading: ClassificationResult, as role: Role) -> ReplyError? {
+    private func refusal(of reading: ClassificationResult, as role: Role, maySplit: Bool = false) -> ReplyError? {
         var options = gateOptions
-        if scope.state.isDriverClient {
-            options.allowsMultipleStatements = environment.settings.mysql.allowsMultiStatements && scope.state.allowsMultipleStatements
-            options.clientSendsFiles = scope.state.loginOptions.allowsLocalInfile
-        }
+        options.allowsMultipleStatements = maySplit
+        options.checksCalledRoutines = true
+        if scope.state.isDriverClient { options.clientSendsFiles = scope.state.loginOptions.allowsLocalInfile }
         return refusal(of: reading, as: role, options)
     }
 
@@ -121,7 +166,6 @@ struct SessionGate {
 
     private var gateOptions: GateOptions {
         var options = GateOptions(
-            multiStatements: environment.settings.session.allowsMultiStatements,
             files: environment.role == .master ? environment.settings.session.allowsFileAccess : scope.state.isBoundToMaster,
             sharesAccount: !scope.identity.hasAccount, values: environment.defaults.variableDefaults)
         options.isInSystemDatabase = scope.localState.database == SystemTables.databaseName

@@ -15,6 +15,9 @@ final class SessionScope {
     let identity: ClientIdentity
     let replies: MeasuredReplies
     var machine: SessionMachine
+    /// The current request, if it has several statements.
+    var splitRequest: SplitRequest?
+    let connectionHold: ConnectionHold
     /// This node's number for the session, which is part of its ID.
     let number: UInt32
     /// On the master: the ID that a forwarded session has on its slave.
@@ -39,6 +42,7 @@ final class SessionScope {
         self.environment = environment
         self.identity = identity
         self.replies = replies
+        connectionHold = ConnectionHold(environment)
         machine = SessionMachine(roleChanges: environment.node.roleChangeCount)
         number = environment.sharedState.sessions.takeNumber(
             below: environment.conditions.isGateway ? SessionID.gatewayNumberCount : SessionID.numberCount)

@@ -18,6 +18,8 @@ protocol StatementPipeline: AnyObject {
     var nextStatement: (sql: [UInt8], number: UInt64)? { get }
     /// Begins `nextStatement` while the current statement is still running.
     func beginNextStatement()
+    /// Returns a later statement of a request as the front end would have passed it on alone.
+    func adapted(_ sql: [UInt8]) -> [UInt8]
     func requestAnswered()
     /// A replay that no request was waiting for has ended.
     func replayEnded()
@@ -28,8 +30,9 @@ protocol StatementPipeline: AnyObject {
 
 /// Performs the actions of a session's `SessionMachine`, and feeds their results back to it.
 ///
-/// It also chooses the direct path, the reads that join a lane, and where a lost commit is looked up.
-final class StatementDriver {
+/// It also chooses the direct path, the reads that join a lane, and where a lost commit is looked up. It runs the statements of a
+/// `SplitRequest` one after another.
+final class StatementDriver: IterationEndWork {
     let localExecutor: LocalExecutor
     /// Created when the session first forwards a request.
     private(set) var forwardingExecutor: ForwardingExecutor?
@@ -62,6 +65,8 @@ final class StatementDriver {
             node: environment.conditions, connection: localExecutor.connectionFacts, applied: environment.appliedPosition.value,
             lastRequest: pipeline?.lastRequestNumber ?? 0,
             nowMs: EventLoop.nowMs())
+        // A node that stops lets a running request finish.
+        if context.node.isStopping, scope.splitRequest?.isAtFirstStatement == false { context.node.isStopping = false }
         context.hadConditions = scope.replies.hadConditions
         context.hasResultSet = scope.replies.hasResultSet
         if environment.role == .slave {
@@ -157,6 +162,9 @@ final class StatementDriver {
     private func perform(_ action: SessionMachine.Action) {
         switch action {
         case .classify(let sql, let form): perform(scope.machine.classified(earlyVerdict.take() ?? judge(sql, form), context))
+        case .split(let sql, let number, let options):
+            scope.splitRequest = SplitRequest(gate.makeSplitter(sql), number: number, options: options)
+            runNextStatement()
         case .backOff(let milliseconds):
             environment.loop.after(milliseconds: milliseconds) { [self] in perform(scope.machine.backoffEnded(context)) }
         case .awaitAdmission:
@@ -220,10 +228,45 @@ final class StatementDriver {
         case .answerFromNode(.kill(let target)):
             return SessionKiller(scope: scope).kill(target, own: localExecutor.connection.lastConnectionID, done: replyToKill)
         }
-        if replayer.statementEnded() { pipeline?.requestAnswered() }
+        if replayer.statementEnded() { statementAnswered() }
     }
 
     func replyToKill(_ error: ReplyError?) { send(error.map { .error($0) } ?? .ok(ResultEnd(position: environment.appliedPosition.value))) }
+
+    // MARK: Requests of several statements
+
+    /// Ends the request, unless it has more statements and this one has succeeded.
+    func statementAnswered() {
+        let hasFailed: Bool = scope.replies.hasStatementFailed
+        if scope.connectionHold.isActive { scope.connectionHold.statementEnded(hasFailed: hasFailed) }
+        guard let request = scope.splitRequest else { return pipeline?.requestAnswered() ?? () }
+        guard request.hasMoreStatements, !hasFailed else { return endSplitRequest() }
+        request.statementSucceeded()
+        scope.replies.statementEnded(scope, isAnswered: true)
+        scope.isReplaying = request.options.pinnedValues != nil
+        // The executor that reported the end is still on the stack.
+        environment.loop.runAtIterationEnd(self)
+    }
+
+    func loopIterationEnded() { if !scope.replies.isFull { runNextStatement() } }
+
+    private func runNextStatement() {
+        guard let pipeline, let request = scope.splitRequest, request.isBetweenStatements, !scope.replies.isClientGone else { return }
+        let next: [UInt8] = request.beginNextStatement(mode: gate.lexicalMode)
+        // The machine would let a COMMIT pass.
+        if !request.isAtFirstStatement, scope.machine.isKilled(request: request.number) { return send(.error(.interrupted)) }
+        scope.replies.hasMoreStatements = request.hasMoreStatements
+        if request.hasMoreStatements { scope.connectionHold.statementWillBeFollowed() }
+        nextOptions = request.options
+        run(request.isAtFirstStatement ? next : pipeline.adapted(next), .text, number: request.number)
+    }
+
+    private func endSplitRequest() {
+        scope.splitRequest = nil
+        scope.replies.hasMoreStatements = false
+        if scope.state.isForwarded { scope.state.splitRequestEnded() }
+        pipeline?.requestAnswered()
+    }
 
     // MARK: The direct path
 
@@ -234,9 +277,9 @@ final class StatementDriver {
 
     func directExecutionSucceeded() {
         // Writing the reply may have found the client gone.
-        guard let pipeline else { return }
+        guard pipeline != nil else { return }
         scope.replies.markAsDirect()
-        if replayer.statementEnded() { pipeline.requestAnswered() }
+        if replayer.statementEnded() { statementAnswered() }
     }
 
     func directExecutionWasHandedOver() { directExecution = nil }
@@ -380,6 +423,7 @@ final class StatementDriver {
     func resumeReply() {
         localExecutor.resumeReply()
         forwardingExecutor?.resumeReply()
+        if scope.splitRequest?.isBetweenStatements == true { environment.loop.runAtIterationEnd(self) }
     }
 
     var fileReceiver: (any FileReceiver)? { localExecutor.fileReceiver ?? forwardingExecutor?.fileReceiver }
@@ -396,6 +440,7 @@ final class StatementDriver {
     func close() {
         directExecution.take()?.close()
         pipeline = nil
+        scope.splitRequest = nil
         scope.machine.clientDisconnected()
         scope.isReplaying = false
         replayer.reset()

@@ -149,12 +149,13 @@ extension ClusterTier {
             }
         }
 
-        @Test(arguments: ["SELECT NEXTVAL(s); LOCK TABLES s WRITE", "LOCK TABLES s WRITE; SELECT NEXTVAL(s)"])
-        func `a request that draws and locks leaves its mark`(sql: String) throws {
+        @Test(arguments: [("SELECT NEXTVAL(s); LOCK TABLES s WRITE", true), ("LOCK TABLES s WRITE; SELECT NEXTVAL(s)", false)])
+        func `a draw in a request leaves its mark unless the sequence is locked by then`(sql: String, leavesMark: Bool) throws {
             try Cluster.runWithGateway(Self.sequenceSchema) { cluster, _ in
                 let driver = try Driver(cluster.master, database: "d", flags: Driver.multiStatements)
+                let before = try cluster.master.root("SELECT next_value FROM ddbnode.sequences")
                 #expect(try driver.run(sql) == ["1"])
-                #expect(try cluster.master.root("SELECT next_value FROM ddbnode.sequences") == "101")
+                #expect(try cluster.master.root("SELECT next_value FROM ddbnode.sequences") == (leavesMark ? "101" : before))
             }
         }
 

@@ -109,7 +109,9 @@ extension ClusterTier {
         @Test func `a name that a failed request has prepared again loses its old meaning`() throws {
             try Cluster.runWithSchema(["CREATE TABLE t (i INT)"]) { cluster in
                 let driver = try session(cluster.slave(1))
-                for sql in ["PREPARE p FROM 'SELECT 1'", "PREPARE p FROM 'SET max_sort_length = 500'; \(Self.failure)"] { try run(sql, driver) }
+                for sql in ["PREPARE p FROM 'SELECT 1'", "PREPARE p FROM 'SET max_sort_length = 400'; \(Self.failure)"] { try run(sql, driver) }
+                #expect(try driver.run("EXECUTE p; SELECT @@max_sort_length") == ["400"])
+                try run("IF 1 THEN PREPARE p FROM 'SET max_sort_length = 500'; \(Self.failure); END IF", driver)
                 #expect(throws: DriverError.self) { try driver.run("EXECUTE p") }
                 for sql in ["PREPARE p FROM 'SET max_sort_length = 500'", "EXECUTE p"] { try driver.run(sql) }
                 #expect(try driver.run("SELECT @@max_sort_length") == ["500"])

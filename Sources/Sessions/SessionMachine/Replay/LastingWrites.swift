@@ -31,7 +31,7 @@ struct LastingWrites {
     /// Adds a statement that may have run, and whose lasting writes the server has not ruled out.
     mutating func add(_ statement: Statement, _ state: borrowing SessionState, mode: LexicalMode) {
         let kind: Classification = statement.classification
-        guard statement.form.executesStatement, kind.transactionVerb == nil || kind.statementCount > 1, !statement.changesOnlySession else { return }
+        guard statement.form.executesStatement, kind.transactionVerb == nil, !statement.changesOnlySession else { return }
         guard let own = SessionFunctions.identifiers(in: statement.sql, mode: mode), !kind.sessionFacts.contains(.executesPrepared),
             names.count + own.count <= Self.namesMax,
             // The system tables are not transactional.

@@ -107,7 +107,7 @@ package struct ReplayMachine {
         guard case .running = phase else { return }
         self.statement = statement
         lexicalMode = mode
-        chain.classified(statement, isInTransaction: state.inTransaction, mode: mode)
+        chain.classified(statement, isInTransaction: state.inTransaction)
         let kind: Classification = statement.classification
         // After SET TRANSACTION alone, any other statement is a transaction of its own, which commits.
         if record?.hasBegun == false, !kind.beginsTransaction, !kind.setsOnlyNextTransaction { record = nil }
@@ -160,7 +160,7 @@ package struct ReplayMachine {
             if hasExecuted, mayHaveRun, let statement { lastingWrites.add(statement, state, mode: lexicalMode) }
             guard isRecording, !reply.hasReachedClient else { return giveUp(error) }
             // A transaction that has not written has nothing to commit.
-            let commitsNothing: Bool = record?.mayHaveWritten == false && statement?.onlyCommits(mode: lexicalMode) == true
+            let commitsNothing: Bool = record?.mayHaveWritten == false && statement?.onlyCommits == true
             // A ROLLBACK needs the replay only if it begins another transaction with the same characteristics.
             guard isRequestRepeatable || error.isRolledBack || commitsNothing, !state.isForwarded, let kind = statement?.classification,
                 kind.transactionVerb != .rollback(chain: false), record?.holdsNamedLocks != true

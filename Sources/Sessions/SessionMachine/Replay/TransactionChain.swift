@@ -2,16 +2,15 @@ import MySQLProtocol
 import StatementGate
 
 extension Statement {
-    /// Whether the request commits the open transaction, and at most begins another or switches autocommit on.
-    func onlyCommits(mode: LexicalMode) -> Bool {
-        guard classification.statementCount == 1 else { return TransactionText(sql, mode: mode)?.isCommitAndBegin == true }
+    /// Whether the statement commits the open transaction, and at most begins another or switches autocommit on.
+    var onlyCommits: Bool {
         if case .commit? = classification.transactionVerb { return true }
         // A value in parentheses could call a function.
         return classification.transactionVerb == .setAutocommit(true) && setsOnlyAutocommit && !sql.contains(UInt8(ascii: "("))
     }
 }
 
-/// Recognizes a request that ends one transaction and begins the next, such as `COMMIT; BEGIN` or `COMMIT AND CHAIN`.
+/// Recognizes a statement that ends one transaction and begins the next, such as `BEGIN` or `COMMIT AND CHAIN`.
 ///
 /// The new transaction inherits the characteristics of the former. It equals one from `START TRANSACTION` only if that had none of its own.
 struct TransactionChain {
@@ -25,17 +24,13 @@ struct TransactionChain {
 
     mutating func requestBegan() { isBeginningAnother = false }
 
-    mutating func classified(_ statement: Statement, isInTransaction: Bool, mode: LexicalMode) {
+    mutating func classified(_ statement: Statement, isInTransaction: Bool) {
         isBeginningAnother = false
         let kind: Classification = statement.classification
         guard statement.form.executesStatement else { return }
         if !kind.sessionFacts.isDisjoint(with: Self.characteristicFacts) || kind.classes.contains(.opaque) { mayHaveCharacteristics = true }
         guard !mayHaveCharacteristics, kind.classes.contains(.transaction) else { return }
-        guard kind.statementCount == 1, !kind.hasCompoundStatement else {
-            let text: TransactionText? = kind.hasCompoundStatement ? nil : TransactionText(statement.sql, mode: mode)
-            mayHaveCharacteristics = text?.mayHaveCharacteristics ?? true
-            return isBeginningAnother = !mayHaveCharacteristics && text?.endsWithPlainBegin == true
-        }
+        guard !kind.hasCompoundStatement else { return mayHaveCharacteristics = true }
         switch kind.transactionVerb {
         case .commit?, .rollback?, .begin(readOnly: false)?: isBeginningAnother = isInTransaction
         case .savepoint?, .rollbackToSavepoint?, .releaseSavepoint?: break

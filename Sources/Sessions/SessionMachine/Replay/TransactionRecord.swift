@@ -75,7 +75,6 @@ package struct TransactionRecord {
     mutating func entryReplayed(_ index: Int, in term: MasterTerm?) { if entries[index].values.insertID != 0 { entries[index].values.term = term } }
 
     private static func ignoresTime(_ request: ReplayMachine.Request, _ kind: Classification) -> Bool {
-        // A recordable request with a transaction verb has no other statement.
         if kind.transactionVerb != nil { return true }
         let statement: Statement = Statement(request.sql, kind, form: request.form)
         return statement.readsOnlyWarnings || statement.readsOnlyDiagnosticCount
@@ -103,8 +102,8 @@ package struct TransactionRecord {
         mayHaveWritten = !writes.isEmpty
         hasBeginStatement = hasBeginStatement || kind.beginsTransaction && reply.error == nil
         var values: PinnedValues = values
-        // The server reads its clock for each statement of a request, and one pin would give them all the same instant.
-        if mayUseReplayTime || kind.statementCount > 1 || kind.hasCompoundStatement { values.unixTimeMicroseconds = 0 }
+        // The server reads its clock for each part of a compound statement, and one pin would give them all the same instant.
+        if mayUseReplayTime || kind.hasCompoundStatement { values.unixTimeMicroseconds = 0 }
         if values.unixTimeMicroseconds == 0, !Self.ignoresTime(request, kind) { mayUseReplayTime = true }
         if entries.isEmpty { entries.reserveCapacity(Self.initialEntryCount) }
         entries.append(Entry(sql: request.sql, form: request.form, values: values, checksum: reply.checksum))
@@ -137,12 +136,12 @@ extension Classification {
         .advisoryLock,
     ]
 
-    var beginsTransaction: Bool { if case .begin? = transactionVerb { statementCount == 1 } else { false } }
-    var setsOnlyNextTransaction: Bool { sessionFacts.contains(.setsNextTransaction) && assignments.names.isEmpty && statementCount == 1 }
+    var beginsTransaction: Bool { if case .begin? = transactionVerb { true } else { false } }
+    var setsOnlyNextTransaction: Bool { sessionFacts.contains(.setsNextTransaction) && assignments.names.isEmpty }
 
     /// Whether the statement is known to have left no state besides its transaction, and to have committed nothing without saying so.
     func leavesOnlyTransaction(succeeded: Bool) -> Bool {
-        if endsTransaction || beginsTransaction { return statementCount == 1 && (succeeded || rollsBack) }
+        if endsTransaction || beginsTransaction { return succeeded || rollsBack }
         // Only the master's report shows the new LAST_INSERT_ID().
         let mayInsert: Bool = classes.contains(.write) && (rowChange == nil || rowChange == .insert)
         return isRecordable && !mayCommitTransaction && !mayInsert && sessionFacts.isDisjoint(with: [.advisoryLock, .setsLastInsertID])
@@ -152,7 +151,7 @@ extension Classification {
     fileprivate var isRecordable: Bool {
         if setsOnlyNextTransaction { return !mayCommitTransaction }
         switch transactionVerb {
-        case .begin?, .savepoint?, .rollbackToSavepoint?, .releaseSavepoint?: return statementCount == 1 && sessionFacts.isEmpty
+        case .begin?, .savepoint?, .rollbackToSavepoint?, .releaseSavepoint?: return sessionFacts.isEmpty
         case .commit?, .rollback?, .setAutocommit?, .setCharacteristics?, .xa?: return false
         case nil: return classes.isSubset(of: Self.recordableClasses) && sessionFacts.isSubset(of: Self.recordableFacts)
         }

@@ -147,7 +147,7 @@ package struct LocalState {
     /// Notes a success that is impossible in an aborted XA transaction. `XA RECOVER`, which has a result set, is possible there.
     package mutating func recordProgress(_ kind: Classification, hasGTID: Bool, hasResultSet: Bool) {
         guard connection.mayHaveAbortedXA else { return }
-        let isXAStep: Bool = kind.transactionVerb == .xa && (!hasResultSet || kind.statementCount > 1)
+        let isXAStep: Bool = kind.transactionVerb == .xa && !hasResultSet
         if isXAStep || hasGTID || kind.endsTransaction { connection.mayHaveAbortedXA = false }
     }
 

@@ -100,6 +100,12 @@ package struct SessionState {
     package mutating func requestHadHiddenEffects() { hasUnreportedPartialEffects = true }
     package mutating func clientTurnBegan() { clientTurnCount += 1 }
 
+    /// On the master: a node of release 0.4.0 gets one report for a whole request, whose last reply shows only the last statement's effects.
+    package mutating func splitRequestEnded() {
+        hasUnreportedPartialEffects = true
+        lastPinnedValues = PinnedValues()
+    }
+
     /// Drops all state. The caller closes the connections.
     package mutating func reset(keepsLogin: Bool, _ node: NodeConditions) {
         local.reset(keepsLogin: keepsLogin)
@@ -188,9 +194,11 @@ package struct SessionState {
         return usesTLS ? NodeQuery.parseTLSStatusQuery(statement.sql) : nil
     }
 
-    func wantsSyntaxCheck(of sql: [UInt8], _ form: StatementForm, refusedWith error: ReplyError) -> Bool {
-        let isAboutSyntax = error.code == .node(.unknownStatement) || error.code == .node(.multiRefused)
-        return isAboutSyntax && isDriverClient && (form.isPreparation || !allowsMultipleStatements || !sql.dropLast().contains(UInt8(ascii: ";")))
+    func wantsSyntaxCheck(of sql: [UInt8], _ form: StatementForm, _ verdict: GateVerdict) -> Bool {
+        let code: ReplyError.Code? = verdict.refusal?.code
+        guard isDriverClient, code == .node(.unknownStatement) || code == .node(.multiRefused) else { return false }
+        // A preparation finds a syntax error at any second statement, which would mislead a client that may send several.
+        return verdict.suggestsSyntaxError || form.isPreparation || !allowsMultipleStatements || !sql.dropLast().contains(UInt8(ascii: ";"))
     }
 
     /// Gives a driver's session the server's default `autocommit=0`, although pooled connections have autocommit on.
@@ -200,7 +208,7 @@ package struct SessionState {
     mutating func applyDefaultAutocommit(before statement: Statement, _ context: SessionContext) -> [ConnectionAdjustment] {
         guard isAutocommitOffPending, !statement.form.isPreparation else { return [] }
         let setsNames = SQLText.firstWords(2, of: statement.sql) == "SET NAMES" && !statement.sql.contains(UInt8(ascii: ","))
-        if statement.classification.statementCount == 1, statement.classification.database != nil || setsNames { return [] }
+        if statement.classification.database != nil || setsNames { return [] }
         isAutocommitOffPending = false
         if statement.classification.transactionVerb == .setAutocommit(true), statement.setsOnlyAutocommit, statement.sql.count < 64,
             !statement.mentionsDefault
@@ -235,8 +243,8 @@ package struct SessionState {
     /// Records that a database has run the statement, whether or not it succeeded.
     package mutating func recordDiagnostics(of statement: Statement, hasResultSet: Bool) {
         guard statement.form.executesStatement else { return }
-        // Only a result set shows that one of several statements was a query.
-        let isCertain: Bool = hasResultSet || !statement.classification.mayRunProgram && statement.classification.statementCount == 1
+        // Only a result set shows that a program has run a query.
+        let isCertain: Bool = hasResultSet || !statement.classification.mayRunProgram
         diagnostics.statementRan(at: diagnosticsPlace, setsFoundRows: statement.setsFoundRows && isCertain)
         if statement.setsFoundRows, !isCertain { diagnostics.queryMayHaveRun(at: diagnosticsPlace) }
     }
@@ -536,8 +544,7 @@ package struct SessionState {
         lastRanOnMaster = true
         if statement.mayCallRoutine { execution.options.missingCounts = missingCounts(hadConditions: context.hadConditions) }
         // Outside a transaction, the effect of these ends with the connection. Pools send them around every use.
-        let affectsOnlySession: Bool =
-            statement.changesOnlySession || kind.statementCount == 1 && (kind.beginsWriteTransaction || kind.transactionVerb == .commit(chain: false))
+        let affectsOnlySession: Bool = statement.changesOnlySession || kind.beginsWriteTransaction || kind.transactionVerb == .commit(chain: false)
         execution.isIdempotent = isPreparation || kind.isRepeatableRead || affectsOnlySession && !forwarding.session.pins.contains(.transaction)
         if kind.sessionFacts.contains(.advisoryLock), statement.form.executesStatement {
             let call: PlainLockCall? = PlainLockCall(statement.sql, kind, mode: lexicalModes(local: context.connection.lexicalMode).primary)
@@ -546,7 +553,7 @@ package struct SessionState {
         }
         if let id {
             execution.precedingSteps = [.transactionID(id)]
-        } else if isDriverClient, !isPreparation, kind.transactionVerb == .commit(chain: false), kind.statementCount == 1 {
+        } else if isDriverClient, !isPreparation, kind.transactionVerb == .commit(chain: false) {
             // A driver cannot ask for the outcome of a lost COMMIT, so the node gives the transaction an ID and looks up the outcome itself.
             execution.commitID = transactionIDs.openOnMasterID
             if transactionIDs.openOnMasterID == nil, forwarding.session.pins.contains(.transaction), !forwarding.session.transactionWrites.isEmpty {
@@ -625,9 +632,7 @@ package struct SessionState {
 
     /// Returns whether the statement is a driver's ROLLBACK that counts as successful, because only its transaction went with the connection.
     mutating func completeRollback(_ kind: Classification) -> Bool {
-        guard isDriverClient, kind.transactionVerb == .rollback(chain: false), kind.statementCount == 1, stateLoss?.isReplaceable != false else {
-            return false
-        }
+        guard isDriverClient, kind.transactionVerb == .rollback(chain: false), stateLoss?.isReplaceable != false else { return false }
         if stateLoss.take()?.wasAutocommitOff == true { forwarding.autocommitChanged(isOff: true) }
         return true
     }

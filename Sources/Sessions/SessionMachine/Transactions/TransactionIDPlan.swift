@@ -21,7 +21,7 @@ package struct TransactionIDPlan: Equatable {
     init?(_ id: TransactionID, _ kind: Classification, pins: PinReasons, features: TransactionFeatures) throws(ReplyError) {
         let begins = kind.beginsWriteTransaction
         if let reason = Self.refusalReason(kind, pins, begins ? features.subtracting(.savepoint) : features) {
-            throw ReplyError(.badRequest, "\(reason), so it can't have the id \(id); it was not run, send it without .id")
+            throw Self.refusal(of: id, because: reason)
         }
         self.id = id
         if begins {
@@ -37,8 +37,11 @@ package struct TransactionIDPlan: Equatable {
         }
     }
 
+    static func refusal(of id: TransactionID, because reason: String) -> ReplyError {
+        ReplyError(.badRequest, "\(reason), so it can't have the id \(id); it was not run, send it without .id")
+    }
+
     private static func refusalReason(_ kind: Classification, _ pins: PinReasons, _ features: TransactionFeatures) -> String? {
-        if kind.statementCount > 1 { return "this is more than one statement" }
         if kind.transactionVerb == .xa || features.contains(.xa) { return "an XA transaction has an id of its own" }
         if kind.sessionFacts.contains(.implicitlyCommits) || kind.classes.contains(.serverAdministration) {
             return "this statement commits by itself"

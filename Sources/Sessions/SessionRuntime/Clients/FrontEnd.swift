@@ -13,6 +13,8 @@ package protocol FrontEnd: ClientPeer {
     func dropIncompleteRequest() -> Bool
     /// Answers a command that only this protocol has.
     func perform(_ command: Command)
+    /// Gives a later statement of a request the treatment that the front end gives to the start of a request.
+    func adapted(laterStatement sql: [UInt8]) -> [UInt8]
     func beginChangeOfUser()
     func pauseReading()
     func resumeReading()
@@ -23,5 +25,6 @@ package protocol FrontEnd: ClientPeer {
 }
 
 extension FrontEnd {
+    package func adapted(laterStatement sql: [UInt8]) -> [UInt8] { sql }
     package func beginChangeOfUser() {}
 }

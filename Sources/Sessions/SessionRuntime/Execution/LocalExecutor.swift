@@ -4,6 +4,7 @@ import LocalDatabase
 import MariaDBConnector
 import MySQLProtocol
 import NodeConfig
+import SchemaCatalog
 import SessionMachine
 import StatementGate
 
@@ -78,7 +79,12 @@ final class LocalExecutor: StatementExecutor {
         // The pool would return the same connection for a write.
         let keepsConnection: Bool =
             scope.state.isDriverClient && statement.statement.isPlain && statement.statement.classification.isWrite && readyConnection != nil
-        if !keepsConnection, !statement.classification.sessionFacts.contains(.readsDiagnostics) { connection.releaseDiagnosticsConnection() }
+        let readsDiagnostics: Bool = statement.classification.sessionFacts.contains(.readsDiagnostics)
+        if continuesOnHeldConnection(statement) {
+            if !readsDiagnostics { lastRepeatableRead = nil }
+        } else if !keepsConnection, !readsDiagnostics {
+            connection.releaseDiagnosticsConnection()
+        }
         // The node has no privileged accounts in an external database. Pending settings must first be replayed on the session's own connection.
         if !scope.identity.hasAccount, scope.localState.settingsToReplay == nil, environment.settings.database.mode == .private {
             if privilegedConnections == nil, statement.classification.adminScope != nil {
@@ -88,6 +94,11 @@ final class LocalExecutor: StatementExecutor {
         }
         if let lease = connection.leaseDiagnosticsConnection(for: statement.statement) { return prepareConnectionAndRun(lease, for: statement) }
         runOnSessionConnection(statement)
+    }
+
+    /// The connection of a privileged statement has another account, so it serves no other statement.
+    private func continuesOnHeldConnection(_ statement: LocalStatement) -> Bool {
+        scope.connectionHold.isActive && privilegedConnections == nil && statement.classification.adminScope == nil
     }
 
     func runOnSessionConnection(_ statement: LocalStatement) {
@@ -104,7 +115,7 @@ final class LocalExecutor: StatementExecutor {
             if let last = sharedReads.lastSharedStatement { return rerunForDiagnostics(last, before: statement) }
         }
         // A connection that the session can keep is cheaper than a lane, because its next statements take the direct path.
-        let mayKeepConnection: Bool = scope.state.isDriverClient && connection.mayRetainForDirectPath
+        let mayKeepConnection: Bool = scope.connectionHold.isActive || scope.state.isDriverClient && connection.mayRetainForDirectPath
         if !mayKeepConnection, !connection.hasReadDiagnostics, sharedReads.runOnLaneIfSuitable(statement, login: connection.loginAccount) { return }
         if statement.statement.form.executesStatement { giveUpSharedRead() }
         // A USE can start from a connection in any database.
@@ -195,17 +206,31 @@ final class LocalExecutor: StatementExecutor {
     /// Sends USE and waits for its reply, because the statement must not run in the wrong database if the USE fails.
     private func selectDatabaseAndRun(_ lease: ConnectionLease, _ statement: LocalStatement) {
         guard let database = scope.localState.database, lease.connection.session.database != database, !statement.statement.onlyChangesDatabase else {
-            return runner.run(statement, lease)
+            return checkCallAndRun(statement, lease)
         }
         guard connection.hasDeferredDatabase else {
-            return lease.use(database: database) { [self] in if checkSetupResult($0, statement) { runner.run(statement, lease) } }
+            return lease.use(database: database) { [self] in if checkSetupResult($0, statement) { checkCallAndRun(statement, lease) } }
         }
         // The name is still as the client has written it.
         lease.query(SQLText.useStatement(database)) { [self] result in
             // The connection has no database, so the statement that changes the password cannot use a wrong one.
-            if case .failure(let error) = result, error.number == Self.expiredPasswordErrorNumber { return runner.run(statement, lease) }
+            if case .failure(let error) = result, error.number == Self.expiredPasswordErrorNumber { return checkCallAndRun(statement, lease) }
             connection.hasDeferredDatabase = false
-            if checkSetupResult(result, statement) { runner.run(statement, lease) }
+            if checkSetupResult(result, statement) { checkCallAndRun(statement, lease) }
+        }
+    }
+
+    /// A setting that affects DDL blocks a CALL unless the schema shows that the procedure cannot reach any DDL.
+    private func checkCallAndRun(_ statement: LocalStatement, _ lease: ConnectionLease) {
+        guard statement.classification.sessionFacts.contains(.callsRoutine), environment.role == .master,
+            let refusal = SessionGate(scope: scope, connection: connection).refusalIfCallReachesDDL(statement.statement)
+        else { return runner.run(statement, lease) }
+        let text: Mentions = statement.statement.mentions(in: scope.localState.database, mode: connection.lexicalMode)
+        environment.check(text, reaches: .defines, along: .routines) { [self] mayDefine in
+            guard lease.isActive else { return }
+            guard mayDefine != false else { return runner.run(statement, lease) }
+            connection.pinOrReleaseConnection()
+            statement.refuse(refusal)
         }
     }
 
@@ -274,7 +299,10 @@ final class LocalExecutor: StatementExecutor {
 
     var fileReceiver: (any FileReceiver)? { connection.lease?.connection }
 
-    var canGiveUpConnection: Bool { connection.lease == nil && (connection.diagnosticsConnection != nil || scope.state.canSuspend(connectionFacts)) }
+    var canGiveUpConnection: Bool {
+        guard connection.lease == nil, !scope.connectionHold.isActive else { return false }
+        return connection.diagnosticsConnection != nil || scope.state.canSuspend(connectionFacts)
+    }
 
     func giveUpConnection() {
         if connection.diagnosticsConnection != nil { return connection.releaseDiagnosticsConnection() }

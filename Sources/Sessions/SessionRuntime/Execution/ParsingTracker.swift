@@ -30,7 +30,7 @@ struct ParsingTracker {
         // The server reports temporary values like lasting ones, and does not report that it restores them.
         let mayRunRoutine: Bool = kind.sessionFacts.contains(.callsRoutine) || kind.hasCompoundStatement || kind.classes.contains(.opaque)
         let mayBeTemporary: Bool = kind.sessionFacts.contains(.setsForStatement) || end.hasMoreResults && mayRunRoutine
-        let assignsLiterals: Bool = kind.assignments.isConstant && kind.statementCount == 1 && !mayRunRoutine
+        let assignsLiterals: Bool = kind.assignments.isConstant && !mayRunRoutine
         settings = settings.recording(change, literalSQL: assignsLiterals ? statement.sql : nil, mayBeTemporary: mayBeTemporary)
     }
 

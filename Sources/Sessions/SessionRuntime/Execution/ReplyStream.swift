@@ -59,7 +59,7 @@ final class ReplyStream: ResultSink {
         self.onFinish = finished
         writtenBytesAtStart = statement.replies.writtenBytes
         writingConnection = statement.classification.isWrite ? connection : nil
-        mergesCallStatus = !isDriver && statement.classification.sessionFacts.contains(.callsRoutine) && statement.classification.statementCount == 1
+        mergesCallStatus = !isDriver && statement.classification.sessionFacts.contains(.callsRoutine)
         tracksFirstValue = statement.classification.sessionFacts.contains(.advisoryLock)
         isReadQuery = statement.classification.classes.isSubset(of: Self.queryClasses)
     }

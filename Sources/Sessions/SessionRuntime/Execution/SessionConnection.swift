@@ -143,7 +143,10 @@ final class SessionConnection {
         lastPooledConnectionID = connection.connectionID
         connection.closeCursors()
         connection.residue.isReserved = scope.state.isDriverClient || hasReadDiagnostics
-        if retainingDiagnostics() { diagnosticsConnection = connection } else { environment.pool.release(connection) }
+        guard scope.connectionHold.isStatementFollowed || retainingDiagnostics() else { return environment.pool.release(connection) }
+        // The implicit commit before a privileged statement may have retained another connection.
+        releaseDiagnosticsConnection()
+        diagnosticsConnection = connection
     }
 
     /// Ends the lease of a connection that the statement never reached.

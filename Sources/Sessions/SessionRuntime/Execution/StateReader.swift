@@ -39,8 +39,8 @@ struct StateReader {
     func read(after local: LocalStatement, succeeded: Bool, readsInsertID: Bool, hiddenNames: [String], done: @escaping () -> Void) {
         let statement = local.statement
         let kind = local.classification
-        // A single SET that fails assigns nothing, but the earlier statements of a longer text have had their effect.
-        let hasAssigned = kind.changesSettings && (succeeded || kind.statementCount > 1 || kind.isWrite || kind.mayRunProgram)
+        // A SET that fails assigns nothing, but the earlier statements of a program have had their effect.
+        let hasAssigned = kind.changesSettings && (succeeded || kind.isWrite || kind.mayRunProgram)
         var assignments: VariableAssignments = hasAssigned ? kind.assignments : VariableAssignments()
         assignments.addHidden(hiddenNames)
         if !hiddenNames.isEmpty { scope.localState.routineSetVariables() }
@@ -63,7 +63,7 @@ struct StateReader {
                 scope.state.record(settings(names, found))
             } else if !names.isEmpty {
                 // A version comment may name a variable that this server lacks.
-                if statement.form.isText, kind.statementCount == 1, !kind.hasCompoundStatement, hiddenNames.isEmpty {
+                if statement.form.isText, !kind.hasCompoundStatement, hiddenNames.isEmpty {
                     scope.state.record([SessionSetting([], statement.sql)])
                 } else {
                     scope.localState.recordUnreplayableSetting()
@@ -118,7 +118,7 @@ struct StateReader {
 
     private static func isConstant(_ statement: Statement) -> Bool {
         let kind = statement.classification
-        return kind.assignments.isConstant && statement.form.isText && kind.statementCount == 1 && !kind.isWrite && !kind.mayRunProgram
+        return kind.assignments.isConstant && statement.form.isText && !kind.isWrite && !kind.mayRunProgram
             && kind.sessionFacts.isDisjoint(with: [.setsUserVariable, .setsForStatement])
     }
 

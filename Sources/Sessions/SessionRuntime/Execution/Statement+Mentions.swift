@@ -4,9 +4,8 @@ import SessionMachine
 import StatementGate
 
 extension Statement {
-    /// - Parameter current: the session's database, which a request of several statements may change.
+    /// - Parameter current: the session's database.
     func mentions(_ identifiers: Set<String>?, in current: [UInt8]?) -> Mentions {
-        guard classification.statementCount == 1 else { return Mentions(inAnyDatabase: identifiers) }
         if case .execution(let values) = form { return Mentions(identifiers, in: values.database) }
         return Mentions(identifiers, in: current)
     }

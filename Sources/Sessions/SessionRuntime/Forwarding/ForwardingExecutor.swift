@@ -153,7 +153,9 @@ final class ForwardingExecutor: StatementExecutor, ForwardedConnectionOwner {
     private func send(_ step: ForwardingStep, on connection: ForwardedConnection) {
         func run(_ sql: [UInt8]) { connection.send(.statement(sql, .text)) }
         switch step {
-        case .statement(let statement): connection.send(.statement(statement.sql, statement.form))
+        case .statement(let statement):
+            if scope.replies.hasMoreStatements, scope.state.forwarding.masterLevel >= .splitRequests { connection.send(.moreStatements) }
+            connection.send(.statement(statement.sql, statement.form))
         case .greeting: if connection.level == nil { connection.greet(as: environment.node) } else { connection.send(.beginSession) }
         case .login:
             if let login = scope.gatewayLogin { return connection.send(.relayedLogin(login.request)) }

@@ -14,7 +14,7 @@ struct ClassificationCache {
         let isKept: Bool = sql.count <= Self.textBytesMax && prepared.isEmpty
         let slot: Int = isKept ? Int(sql.withUnsafeBytes { Digests.xxh3($0, seed: 0) } % UInt64(Self.slotCount)) : 0
         if isKept, let found = slots[slot], found.mode == mode, found.sql.hasSameBytes(as: sql) { return .success(found.kind) }
-        let result: Result<Classification, ClassificationError> = sql.withUnsafeBytes { classify($0, mode: mode, prepared: prepared) }
+        let result: Result<Classification, ClassificationError> = sql.withUnsafeBytes { classify($0, mode: mode, prepared: prepared, isSingle: true) }
         // Account statements are not cached, because they may contain a password.
         if isKept, case .success(let kind) = result, !kind.classes.contains(.accounts) { slots[slot] = (sql, mode, kind) }
         return result

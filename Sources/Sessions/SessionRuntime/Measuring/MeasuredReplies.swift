@@ -38,6 +38,8 @@ final class MeasuredReplies: ReplySink {
     var checksOnlyForNull: Bool = false
     /// Whether the current statement is a replay, whose reply the client has already.
     var isMuted = false
+    /// Whether another statement of the request follows the current one, so that a success does not end the client's reply.
+    var hasMoreStatements: Bool = false
     /// Whether the last reply was an error or had warnings.
     private(set) var hadConditions: Bool = false
     /// Whether the current statement has returned a result set.
@@ -48,6 +50,8 @@ final class MeasuredReplies: ReplySink {
     init(_ client: any ReplySink) { self.clientSink = client }
 
     var isForwarded: Bool { currentRun.isForwarded }
+    /// Whether the client has received an error for the current statement.
+    var hasStatementFailed: Bool { currentRun.hasFailed }
 
     /// Ends the capture of a result, and returns its first row.
     func takeCapturedRow() -> [String?] { capture.take()?.row ?? [] }
@@ -184,7 +188,10 @@ final class MeasuredReplies: ReplySink {
         if isSummarizing { end.infoMessage.withUnsafeBytes { _ = summarize($0) } }
         guard summarize(2 + end.warningCount << 8, end.affectedRows, end.insertID) else { return }
         currentRun.rowCount &+= Int(exactly: end.affectedRows) ?? 0
-        clientSink.ended(end)
+        guard hasMoreStatements else { return clientSink.ended(end) }
+        var continued: ResultEnd = end
+        continued.hasMoreResults = true
+        clientSink.ended(continued)
     }
 
     func failed(_ error: ReplyError) {

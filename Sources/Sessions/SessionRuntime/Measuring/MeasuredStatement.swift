@@ -8,7 +8,6 @@ struct MeasuredStatement: Sendable {
     let beganNs = EventLoop.nowNanoseconds()
     private var classification: (classes: StatementClasses, mode: LexicalMode)?
     private(set) var shapeHash: UInt64 = 0
-    private var isSingleStatement = false
     /// Whether it is DDL on something other than a temporary table.
     private(set) var changesSchema: Bool = false
     /// Whether it is one read or write that calls no stored program.
@@ -19,12 +18,10 @@ struct MeasuredStatement: Sendable {
     mutating func setClassification(as what: Classification, in mode: LexicalMode) {
         classification = (what.classes, mode)
         shapeHash = what.shapeHash
-        isSingleStatement = what.statementCount == 1
         let group: StatementGroup = group
         changesSchema = group == .definition && !what.sessionFacts.contains(.temporaryTable)
         isExplainable =
-            isSingleStatement && (group == .read || group == .write)
-            && what.sessionFacts.isDisjoint(with: [.callsRoutine, .callsFunction, .callsSleepOrBenchmark])
+            (group == .read || group == .write) && what.sessionFacts.isDisjoint(with: [.callsRoutine, .callsFunction, .callsSleepOrBenchmark])
     }
 
     /// Discards the classification after a syntax error, because an unbalanced quote makes values look like identifiers.
@@ -47,10 +44,10 @@ struct MeasuredStatement: Sendable {
         classification.map { DigestText.of(sql, mode: $0.mode, classes: $0.classes, readBytesMax: readBytesMax) } ?? "(not understood)"
     }
 
-    /// The digest text if the statement is a single SET GLOBAL, which succeeds only with the privilege for it. Statements with executable
+    /// The digest text if the statement is a SET GLOBAL, which succeeds only with the privilege for it. Statements with executable
     /// comments are excluded, because the server may skip their content.
     var setGlobalDigestText: String? {
-        guard classification?.classes.contains(.serverAdministration) ?? false, isSingleStatement else { return nil }
+        guard classification?.classes.contains(.serverAdministration) ?? false else { return nil }
         guard !["/*!", "/*M!"].contains(where: { sql.contains(Array($0.utf8)) }) else { return nil }
         let text = digestText()
         return text.uppercased().hasPrefix("SET ") && !text.uppercased().hasPrefix("SET STATEMENT") ? text : nil

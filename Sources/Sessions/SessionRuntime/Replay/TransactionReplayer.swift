@@ -113,7 +113,7 @@ final class TransactionReplayer {
         case .send(let error): scope.replies.failed(error)
         case .finish(let hasAnswered):
             lastReplayed = nil
-            if hasAnswered { driver.pipeline?.requestAnswered() } else { driver.pipeline?.replayEnded() }
+            if hasAnswered { driver.statementAnswered() } else { driver.pipeline?.replayEnded() }
         }
     }
 }

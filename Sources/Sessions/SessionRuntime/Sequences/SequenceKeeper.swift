@@ -115,7 +115,7 @@ import SchemaCatalog
                 (self.marks, hasTable) = (new, hasTable || !writes.isEmpty)
                 for (waiter, sequences) in zip(round, used) {
                     let unread: [ObjectName] = sequences.filter { locked.contains($0) && waiter.use.lockedStates[$0] == nil }
-                    if unread.isEmpty || waiter.use.drawsOnlyUnderLocks {
+                    if unread.isEmpty || waiter.use.mayHoldLocks {
                         finish(waiter, .replicated)
                     } else if waiter.use.canReadLocked, !waiter.use.requested.isSuperset(of: unread) {
                         finish(waiter, .locked(unread))

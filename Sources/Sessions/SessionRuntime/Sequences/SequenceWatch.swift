@@ -11,10 +11,9 @@ struct SequenceUse: Sendable {
     let mentions: Mentions
     /// Whether the statement may have created, renamed or dropped a sequence.
     let isDDL: Bool
-    /// Whether the session may hold table locks, which may be what keeps the node from reading a sequence.
+    /// Whether the session may hold table locks, which may be what keeps the node from reading a sequence. No other statement's refill is
+    /// then missing from the log.
     let mayHoldLocks: Bool
-    /// Whether the statement can have drawn only under its session's table locks. No other statement's refill is then missing from the log.
-    let drawsOnlyUnderLocks: Bool
     /// Whether the session offers to read the sequences that the keeper finds locked.
     var canReadLocked: Bool = false
     /// The sequences that the keeper has asked the session to read.
@@ -84,9 +83,6 @@ final class SequenceWatch: Sendable {
             guard !reached.names.isEmpty || !reached.isComplete else { return nil }
         }
         let mayHoldLocks: Bool = session.pins.contains(.tableLocks) || kind.sessionFacts.contains(.locksTables)
-        return (
-            SequenceUse(mentions: mentions, isDDL: isDDL, mayHoldLocks: mayHoldLocks, drawsOnlyUnderLocks: mayHoldLocks && kind.statementCount == 1),
-            keeper
-        )
+        return (SequenceUse(mentions: mentions, isDDL: isDDL, mayHoldLocks: mayHoldLocks), keeper)
     }
 }

@@ -12,11 +12,13 @@ package struct SessionOverrides: Sendable, Hashable {
 }
 
 /// Returns a refusal if static analysis shows that the text could give different results on different nodes.
-func refusal(of classification: Classification, _ session: @autoclosure () -> SessionOverrides, _ values: ServerVariableDefaults) -> Refusal? {
+func refusal(of classification: Classification, _ session: @autoclosure () -> SessionOverrides, _ options: GateOptions) -> Refusal? {
     guard classification.needsDeterminismCheck else { return nil }
     var determinism = classification.determinism
     // The master resolves this text, and checks the result before it runs.
     if classification.dynamicText != nil { determinism.ddlKinds.remove(.callOrDynamicSQL) }
+    if options.checksCalledRoutines, !classification.classes.contains(.opaque) { determinism.ddlKinds.remove(.callOrDynamicSQL) }
+    let values: ServerVariableDefaults = options.serverDefaults
     let isAlone = classification.statementCount == 1
     let why =
         determinism.nondeterminismReasons.first?.explanation

@@ -29,6 +29,18 @@ package struct ClassificationError: Error, Equatable, Sendable {
         case tooDeep
         case tooManyPreparations
         case untrackedVariable
+        case severalStatements
+
+        /// Whether the server will most likely find a syntax error in the text's first statement.
+        package var suggestsSyntaxError: Bool {
+            switch self {
+            case .unknownVerb, .unexpectedWord, .unterminatedQuote, .unterminatedComment, .unbalancedParentheses, .strayCharacter, .severalStatements:
+                true
+            case .empty, .nulByte, .invalidUTF8, .characterSet, .charsetInSameText, .sqlModeInSameText, .delimiter, .dynamicText, .functionGivesText,
+                .versionDependent, .tooDeep, .tooManyPreparations, .untrackedVariable:
+                false
+            }
+        }
 
         /// Says what is wrong and what to do. The refusal message appends this to its prefix.
         package var explanation: String {
@@ -52,6 +64,7 @@ package struct ClassificationError: Error, Equatable, Sendable {
             case .versionDependent: "it does different things on different server versions; remove its version comments"
             case .tooDeep: "it is nested too deeply; send simpler statements"
             case .untrackedVariable: "in dynamic SQL, write @@SESSION.name or SESSION name instead of @@name in SET"
+            case .severalStatements: "it is unclear where it ends; remove empty statements, and semicolons in version comments"
             case .tooManyPreparations:
                 "it has too many PREPARE and DEALLOCATE statements; send at most \(PreparedStatements.countMax) of these in a request"
             }

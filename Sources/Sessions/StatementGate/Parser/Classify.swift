@@ -5,11 +5,12 @@
 ///   - sql: one or more statements, as arbitrary bytes.
 ///   - mode: the session's lexical mode.
 ///   - prepared: the session's prepared statements, used to classify EXECUTE.
+///   - isSingle: whether a second statement is an error, at which the parser stops.
 package func classify(
-    _ sql: UnsafeRawBufferPointer, mode: LexicalMode, prepared: PreparedStatements
+    _ sql: UnsafeRawBufferPointer, mode: LexicalMode, prepared: PreparedStatements, isSingle: Bool = false
 ) -> Result<Classification, ClassificationError> {
     do throws(ClassificationError.Reason) {
-        return .success(try classifyRequest(sql, mode: mode, prepared: prepared))
+        return .success(try classifyRequest(sql, mode: mode, prepared: prepared, isSingle: isSingle))
     } catch {
         return .failure(ClassificationError(firstWords: firstWords(of: sql), reason: error))
     }
@@ -24,19 +25,19 @@ private let commentVersionsMax = 8
 struct VersionCommentPass {
     /// The assumed server version. If nil, every version comment is executed.
     let assumedVersion: Int?
-    /// The versions in the request's comments that some server may skip.
-    let commentVersions: [Int]
+    /// The versions in the request's comments that some server may skip. It is nil if no other pass follows, so that any version will do.
+    let commentVersions: [Int]?
 }
 
 private func classifyRequest(
-    _ sql: UnsafeRawBufferPointer, mode: LexicalMode, prepared: PreparedStatements
+    _ sql: UnsafeRawBufferPointer, mode: LexicalMode, prepared: PreparedStatements, isSingle: Bool
 ) throws(ClassificationError.Reason) -> Classification {
     let named = try ambiguousVersions(in: sql)
     var joined: Classification?
     for assumed in named.isEmpty ? [nil] : [nil, VersionComment.oldestServerVersion] + named.map(Optional.some) {
         let reading = VersionCommentPass(assumedVersion: assumed, commentVersions: named)
         do throws(ClassificationError.Reason) {
-            let read = try classifyText(sql, mode: mode, prepared: prepared, reading: reading, depth: 0)
+            let read = try classifyText(sql, mode: mode, prepared: prepared, reading: reading, depth: 0, isSingle: isSingle)
             if let others = joined { joined = try mergePasses(others, read) } else { joined = read }
         } catch {
             // If this server version skips the whole text as a comment, the pass contributes nothing, which is not an error.
@@ -55,8 +56,8 @@ func classifyDynamic(
     var outcome: Result<Classification, ClassificationError.Reason> = .failure(.empty)
     text.withUnsafeBytes { bytes in
         do throws(ClassificationError.Reason) {
-            guard try ambiguousVersions(in: bytes).allSatisfy(reading.commentVersions.contains) else { throw .versionDependent }
-            outcome = .success(try classifyText(bytes, mode: mode, prepared: prepared, reading: reading, depth: depth))
+            if let known = reading.commentVersions, try !ambiguousVersions(in: bytes).allSatisfy(known.contains) { throw .versionDependent }
+            outcome = .success(try classifyText(bytes, mode: mode, prepared: prepared, reading: reading, depth: depth, isSingle: false))
         } catch {
             outcome = .failure(error)
         }
@@ -65,11 +66,11 @@ func classifyDynamic(
 }
 
 private func classifyText(
-    _ sql: UnsafeRawBufferPointer, mode: LexicalMode, prepared: PreparedStatements, reading: VersionCommentPass, depth: Int
+    _ sql: UnsafeRawBufferPointer, mode: LexicalMode, prepared: PreparedStatements, reading: VersionCommentPass, depth: Int, isSingle: Bool
 ) throws(ClassificationError.Reason) -> Classification {
     let lexer = Lexer(sql, mode: mode, assumedVersion: reading.assumedVersion)
     var parser = StatementParser(lexer: lexer, prepared: prepared, reading: reading, depth: depth)
-    return try parser.parseText()
+    return try parser.parseText(isSingle: isSingle)
 }
 
 private func mergePasses(_ one: Classification, _ other: Classification) throws(ClassificationError.Reason) -> Classification {

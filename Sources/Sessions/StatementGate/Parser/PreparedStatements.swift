@@ -19,9 +19,9 @@ package struct PreparedStatements: Sendable, Equatable {
         for preparation in classification.preparations { apply(preparation) }
     }
 
-    /// Forgets the names that a failed text may or may not have prepared again. Their EXECUTE then counts as unknown dynamic SQL.
+    /// Forgets the names that a failed compound statement may or may not have prepared again. Their EXECUTE then counts as unknown dynamic SQL.
     package mutating func recordFailure(_ classification: Classification) {
-        guard classification.statementCount > 1 || classification.hasCompoundStatement else { return }
+        guard classification.hasCompoundStatement else { return }
         for preparation in classification.preparations where preparation.statement != nil { statements[Self.key(preparation.name)] = nil }
     }
 

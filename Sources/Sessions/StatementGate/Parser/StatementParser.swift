@@ -44,12 +44,15 @@ struct StatementParser {
     }
 
     /// Parses the whole text, a sequence of statements separated by semicolons.
-    mutating func parseText() throws(ClassificationError.Reason) -> Classification {
+    ///
+    /// - Parameter isSingle: whether a second statement is an error.
+    mutating func parseText(isSingle: Bool) throws(ClassificationError.Reason) -> Classification {
         try advance()
         var lastEnd: Int = 0
         while true {
             while token.isPunctuation(";") { try advance() }
             guard token.kind != .end else { break }
+            if isSingle, result.statementCount == 1 { throw .severalStatements }
             result.statementCount += 1
             result.rowChange = result.statementCount == 1 ? Classification.RowChange(verb: token.keyword) : nil
             let office = result.statementCount == 1 ? try adminScopeAtVerb() : nil
@@ -73,6 +76,15 @@ struct StatementParser {
             try refuseLexicalChange()
         }
         return result
+    }
+
+    /// Parses the first statement, and returns the offset of the semicolon after which the server would begin another. Returns nil if there is none.
+    mutating func parseToSeparator() throws(ClassificationError.Reason) -> Int? {
+        try advance()
+        // The server accepts neither an empty statement, nor one that ends within an executable comment.
+        guard !isAtStatementEnd else { return nil }
+        try parseStatement()
+        return token.isPunctuation(";") && !lexer.insideExecutableComment ? token.range.lowerBound : nil
     }
 
     /// The rest of the text has no token but semicolons. It may also begin with the end of an executable comment.

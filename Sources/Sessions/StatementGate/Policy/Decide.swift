@@ -31,7 +31,7 @@ package func decide(
     {
         return .refuse(systemTableRefusal)
     }
-    return refusal(of: classification, session(), options.serverDefaults).map { .refuse($0) } ?? verdict
+    return refusal(of: classification, session(), options).map { .refuse($0) } ?? verdict
 }
 
 private func applyRules(to classification: Classification, role: Role, options: GateOptions, master: @autoclosure () -> String) -> GateDecision {

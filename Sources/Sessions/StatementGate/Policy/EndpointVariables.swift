@@ -59,8 +59,7 @@ package struct EndpointVariables: Sendable, Equatable {
         guard !what.endpointReferences.isEmpty, !what.classes.contains(.tableDefinition) else { return nil }
         var result = sql
         for reference in Set(what.endpointReferences).sorted(by: { $0.range.lowerBound > $1.range.lowerBound }) {
-            // An earlier statement of the same text may change the access mode.
-            guard let value = displayValue(reference.name), !reference.name.isAccessMode || what.statementCount == 1 else { continue }
+            guard let value = displayValue(reference.name) else { continue }
             let written = sql[reference.range]
             let isPlain = written.allSatisfy { isWordByte($0) || $0 == UInt8(ascii: "@") || $0 == UInt8(ascii: ".") }
             let column = isPlain ? String(decoding: written, as: UTF8.self) : "@@\(reference.name.rawValue)"

@@ -10,9 +10,9 @@ package struct EarlierValues: Equatable, Sendable {
     package private(set) var sequences: [Sequence]? = []
 
     package init(_ sql: [UInt8], _ kind: Classification, mode: LexicalMode) {
-        guard !kind.sessionFacts.contains(.preparesStatement) || kind.statementCount > 1 else { return }
+        guard !kind.sessionFacts.contains(.preparesStatement) || kind.hasCompoundStatement else { return }
         let tokens = TokenBuffer(sql, mode: mode)
-        if let known = kind.dynamicReads, kind.statementCount == 1, let tokens, Self.isExecuteWithPlainArguments(tokens) {
+        if let known = kind.dynamicReads, let tokens, Self.isExecuteWithPlainArguments(tokens) {
             self = known
             return
         }

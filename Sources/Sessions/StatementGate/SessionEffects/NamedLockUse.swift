@@ -10,7 +10,7 @@ package enum NamedLockUse: Equatable, Sendable {
 
     package init(_ sql: [UInt8], _ kind: Classification, mode: LexicalMode) {
         // With a FROM clause, a call runs once for each row.
-        guard kind.statementCount == 1, let tokens = TokenBuffer(sql, mode: mode), ["select", "do", "set"].contains(tokens.word(0)),
+        guard let tokens = TokenBuffer(sql, mode: mode), ["select", "do", "set"].contains(tokens.word(0)),
             !tokens.indices.contains(where: { ["from", "benchmark"].contains(tokens.word($0)) })
         else {
             self = .unknown

@@ -14,7 +14,7 @@ package enum PlainLockCall: Equatable, Sendable {
 
     /// Recognizes `SELECT f(…)`, `DO f(…)` and `SELECT IF(GET_LOCK(…), <clock>, NULL)`, each with an optional alias.
     package init?(_ sql: [UInt8], _ kind: Classification, mode: LexicalMode) {
-        guard kind.sessionFacts == .advisoryLock, kind.statementCount == 1, let tokens = TokenBuffer(sql, mode: mode),
+        guard kind.sessionFacts == .advisoryLock, let tokens = TokenBuffer(sql, mode: mode),
             ["select", "do"].contains(tokens.word(0)), tokens.isCharacter(2, "(")
         else { return nil }
         let end: Int = tokens.indexAfterParentheses(2, in: tokens.indices)

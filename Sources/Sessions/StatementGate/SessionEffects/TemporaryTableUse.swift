@@ -23,7 +23,7 @@ package enum TemporaryTableUse: Equatable, Sendable {
         let isTemporary = kind.sessionFacts.contains(.temporaryTable)
         var first = 1
         while ["or", "replace", "temporary"].contains(tokens.word(first)) { first += 1 }
-        let namesTables = kind.statementCount == 1 && ["table", "tables", "sequence"].contains(tokens.word(first))
+        let namesTables = ["table", "tables", "sequence"].contains(tokens.word(first))
         repeat { first += 1 } while ["if", "not", "exists"].contains(tokens.word(first))
 
         if namesTables, tokens.word(0) == "drop", first < tokens.indices.count {

@@ -6,11 +6,11 @@ import Testing
 @Suite struct ClassifiedTextsTests {
     @Test func `a known text is read anew in another mode`() throws {
         var texts = ClassificationCache()
-        let sql = Array(#"SELECT '\'; DROP TABLE t -- '"#.utf8)
+        let sql = Array(#"SELECT '\' FOR UPDATE -- '"#.utf8)
         for _ in 0..<2 {
             #expect(try texts.classification(sql, mode: .standard, prepared: PreparedStatements()).get().statementClass == .read)
             let other = LexicalMode(sqlMode: "NO_BACKSLASH_ESCAPES")
-            #expect(try texts.classification(sql, mode: other, prepared: PreparedStatements()).get().statementClass == .drop)
+            #expect(try texts.classification(sql, mode: other, prepared: PreparedStatements()).get().statementClass == .lockingRead)
         }
     }
 

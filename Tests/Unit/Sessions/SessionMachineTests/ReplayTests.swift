@@ -60,7 +60,7 @@ import Testing
         #expect(differing.end(checksum: 2) == ["rewind", "abandon", "failed", "resume"])
     }
 
-    @Test(arguments: ["COMMIT", "CREATE TABLE u (i INT)", "CALL p()", "BEGIN", "SET autocommit = 1", "DO 1; COMMIT", "ROLLBACK"])
+    @Test(arguments: ["COMMIT", "CREATE TABLE u (i INT)", "CALL p()", "BEGIN", "SET autocommit = 1", "IF 1 THEN COMMIT; END IF", "ROLLBACK"])
     func `a statement that may have ended the transaction is never sent again`(_ sql: String) {
         var recorder = Recorder(Self.transaction)
         #expect(recorder.lose(sql) == ["send", "finish"])

@@ -99,6 +99,7 @@ struct SimulatedSession {
             let kind = try? sql.withUnsafeBytes { classify($0, mode: .standard, prepared: PreparedStatements()) }.get()
             let refusal = kind == nil ? ReplyError(.unknownStatement, "test") : nil
             return machine.classified(GateVerdict(kind.map { Statement(sql, $0, form: form) }, refusal: refusal), before)
+        case .split: preconditionFailure("no simulated text has several statements")
         case .awaitAdmission: return machine.admissionScheduled(afterMs: admissionDelayMs ?? 0, context)
         case .backOff(let milliseconds):
             nowMs += milliseconds

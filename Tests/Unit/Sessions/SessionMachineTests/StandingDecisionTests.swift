@@ -13,7 +13,7 @@ import Testing
     private static let others = [
         "SET time_zone = '+01:00'", "SET @v = 1", "SET autocommit = 0", "SET TRANSACTION ISOLATION LEVEL SERIALIZABLE", "SELECT f()", "SELECT @v",
         "SELECT LAST_INSERT_ID()", "SELECT ROW_COUNT()", "SELECT GET_LOCK('a', 1)", "SELECT NEXTVAL(s)", "SELECT MASTER_GTID_WAIT('0-1-5', 0)",
-        "SELECT 1; SELECT 2", "SELECT * FROM information_schema.TABLES", "SHOW WARNINGS", "SHOW TABLES", "CALL p()", "USE shop", "KILL 7",
+        "SELECT * FROM information_schema.TABLES", "SHOW WARNINGS", "SHOW TABLES", "CALL p()", "USE shop", "KILL 7",
         "INSERT INTO t VALUES (1) RETURNING id", "LOAD DATA LOCAL INFILE 'f' INTO TABLE t", "CREATE TEMPORARY TABLE u (id INT)", "TRUNCATE t",
         "LOCK TABLES t WRITE", "SAVEPOINT s", "COMMIT AND CHAIN", "XA START 'x'", "START TRANSACTION WITH CONSISTENT SNAPSHOT",
         "SET STATEMENT max_statement_time = 1 FOR SELECT 1", "BEGIN NOT ATOMIC SELECT 1; END",

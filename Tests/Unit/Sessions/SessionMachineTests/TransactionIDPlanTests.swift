@@ -54,8 +54,7 @@ import Testing
 
     @Test(arguments: [
         "CREATE TABLE t (a INT)", "DROP TABLE t", "TRUNCATE t", "GRANT SELECT ON d.* TO me", "LOCK TABLES t READ", "UNLOCK TABLES", "FLUSH TABLES",
-        "XA START 'x'", "INSERT INTO t VALUES (1); INSERT INTO t VALUES (2)", "BEGIN NOT ATOMIC COMMIT; END", "EXECUTE IMMEDIATE @x",
-        "INSERT INTO t VALUES (ROW_COUNT())",
+        "XA START 'x'", "BEGIN NOT ATOMIC COMMIT; END", "EXECUTE IMMEDIATE @x", "INSERT INTO t VALUES (ROW_COUNT())",
     ])
     func `what commits by itself is refused`(_ sql: String) throws {
         #expect(try isRefused(sql))

@@ -41,8 +41,8 @@ struct ReplaySafetyTests {
         ("SELECT LASTVAL(s), NEXTVAL(s)", ["s"]), ("CREATE TRIGGER x BEFORE INSERT ON t FOR EACH ROW SET NEW.a = LASTVAL(s)", []),
         ("CREATE TABLE t (i INT DEFAULT LASTVAL(u)); SELECT LASTVAL(s)", ["s"]), ("CREATE TABLE t SELECT LASTVAL(s)", ["s"]),
         ("DROP PROCEDURE p; CREATE PROCEDURE p() BEGIN DO 1; DO LASTVAL(s); END", []),
-        ("PREPARE p FROM 'SELECT 1'; EXECUTE p; SELECT LASTVAL(s)", ["s"]), ("DO 1; EXECUTE IMMEDIATE 'SELECT LASTVAL(u)'", ["u"]),
-        ("PREPARE p FROM 'SELECT LASTVAL(u) + ?'; EXECUTE p USING LASTVAL(s); EXECUTE IMMEDIATE 'DO 1'", ["u", "s"]),
+        ("IF 1 THEN PREPARE p FROM 'SELECT 1'; EXECUTE p; SELECT LASTVAL(s); END IF", ["s"]), ("DO 1; EXECUTE IMMEDIATE 'SELECT LASTVAL(u)'", ["u"]),
+        ("IF 1 THEN PREPARE p FROM 'SELECT LASTVAL(u) + ?'; EXECUTE p USING LASTVAL(s); EXECUTE IMMEDIATE 'DO 1'; END IF", ["u", "s"]),
     ])
     func `a statement needs the sequence values that it has not drawn itself`(sql: String, names: [String]) throws {
         let values = EarlierValues(Array(sql.utf8), try #require(sorted(sql).classification), mode: .standard)

@@ -39,7 +39,7 @@ import Testing
             ("DO GET_LOCK(?, 0);", .acquire(name: nil, returnsResult: false)),
             ("SELECT RELEASE_LOCK('a') AS r", .release(name: [0x61], returnsResult: true)), ("SELECT RELEASE_ALL_LOCKS()", .releaseAll),
             ("SELECT IF(GET_LOCK('a', 0), 1, 2), GET_LOCK('b', 0)", .acquireAtMost(2)), ("SELECT RELEASE_LOCK('a') + 1", .acquireAtMost(0)),
-            ("SELECT GET_LOCK(name, 0) FROM t", .unknown), ("SELECT 1; SELECT GET_LOCK('a', 0)", .unknown),
+            ("SELECT GET_LOCK(name, 0) FROM t", .unknown), ("IF 1 THEN SELECT GET_LOCK('a', 0); END IF", .unknown),
         ] as [(String, NamedLockUse)])
     func `the use of named locks is never underestimated`(_ sql: String, _ expected: NamedLockUse) throws {
         #expect(NamedLockUse(Array(sql.utf8), try kind(sql), mode: .standard) == expected)
