@@ -26,6 +26,8 @@ package struct Inspection: Equatable, Sendable {
         case setting
         /// The first tables without a key, and the first that are not transactional, each with its engine.
         case keyless, nonTransactional = "non_transactional"
+        /// The steps that give each of those tables a key. Release 0.4.0 reports none.
+        case keylessFix = "keyless_fix"
         /// The first tables that MariaDB replicates wrongly, each with a column, a reason, a semicolon and a remedy.
         case diverging
         /// The IDs of the members to which this node cannot connect, each with the reason.

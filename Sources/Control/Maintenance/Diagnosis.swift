@@ -152,7 +152,7 @@ package struct Diagnosis: Sendable {
         for (name, _) in facts.all(.keyless) {
             add(
                 "table-without-key", [], "The table \(name) has no primary key, so slaves scan it for each changed row.",
-                "ALTER TABLE \(name) ADD ddb_row_id BIGINT UNSIGNED INVISIBLE AUTO_INCREMENT PRIMARY KEY;")
+                facts[.keylessFix, name] ?? "ALTER TABLE \(name) ADD ddb_row_id BIGINT UNSIGNED INVISIBLE AUTO_INCREMENT PRIMARY KEY;")
         }
         for (name, engine) in facts.all(.nonTransactional) {
             add(

@@ -17,6 +17,8 @@ package struct TableDescription: Sendable {
 
         package var isVirtual: Bool { extra.contains("VIRTUAL GENERATED") }
         package var isStoredGenerated: Bool { extra.contains("STORED GENERATED") }
+        package var isAutoIncrement: Bool { extra.contains("auto_increment") }
+        package var isSetOnUpdate: Bool { extra.contains("on update") }
 
         /// Reads a row of `TableQuery.columnsSQL`.
         init(_ row: [String?]) {

@@ -27,10 +27,11 @@ package struct DatabaseSurvey: Sendable {
     ]
     private static let tableQuery: TableQuery = TableQuery(
         where: "TABLE_SCHEMA NOT IN \(SchemaScope.reservedDatabasesSQL)", [.columns, .indexes],
-        columnCondition: "DATA_TYPE = 'timestamp' OR IS_GENERATED <> 'NEVER'")
+        columnCondition: "DATA_TYPE = 'timestamp' OR IS_GENERATED <> 'NEVER' OR EXTRA LIKE '%on update%' OR EXTRA LIKE '%auto_increment%'")
     private static let queries: [String] = [
         "SHOW GLOBAL VARIABLES WHERE Variable_name IN (\(variableNames.map { "'\($0)'" }.joined(separator: ",")))",
         "SELECT PLUGIN_NAME, PLUGIN_LIBRARY FROM information_schema.PLUGINS WHERE PLUGIN_STATUS = 'ACTIVE' AND PLUGIN_LIBRARY IS NOT NULL",
+        "SELECT EVENT_OBJECT_SCHEMA, EVENT_OBJECT_TABLE FROM information_schema.TRIGGERS WHERE EVENT_MANIPULATION = 'UPDATE'",
     ]
     /// The accounts of the users that have a local one with which a client can log in.
     private static let localUsersSQL: String = """
@@ -47,8 +48,8 @@ package struct DatabaseSurvey: Sendable {
     private static let timeoutMs: Int = 60_000
 
     package let variables: [(name: String, value: String)]
-    /// The tables without a primary key or a unique key on `NOT NULL` columns, largest first.
-    package let keylessTables: [Table]
+    /// The tables without a primary key or a unique key on `NOT NULL` columns, largest first, each with the steps that add one.
+    package let keylessTables: [(table: Table, fix: String)]
     package let nonTransactionalTables: [Table]
     /// The tables that MariaDB replicates wrongly, each with the column that causes it and an explanation.
     package let divergingTables: [(name: String, problem: String)]
@@ -66,7 +67,15 @@ package struct DatabaseSurvey: Sendable {
         variables = results[0].map { ($0[0] ?? "", $0[1] ?? "") }
         plugins = results[1].compactMap { $0[0] }
         usesPAMHelper = results[1].contains { $0[1] == "auth_pam.so" }
-        keylessTables = tables.filter { !$0.indexes.contains(where: \.identifiesRows) }.map(table)
+        let triggered: Set<ObjectName> = Set(results[2].map(ObjectName.init))
+        // InnoDB's statistics name a partition `table#P#partition`.
+        let partitioned: Set<ObjectName> = Set(
+            listing.bytes.keys.compactMap { name in
+                name.name.firstRange(of: "#P#").map { ObjectName(database: name.database, name: String(name.name[..<$0.lowerBound])) }
+            })
+        keylessTables = tables.filter { !$0.indexes.contains(where: \.identifiesRows) }.map {
+            (table($0), AddedKeyAdvice(table: $0, hasUpdateTrigger: triggered.contains($0.name), isPartitioned: partitioned.contains($0.name)).text)
+        }
         nonTransactionalTables = tables.filter { !$0.isTransactional }.map(table)
         let unlogged: String =
             "the server may not log the sequence values that this default draws, so a new master may repeat them; call NEXTVAL() in a "

@@ -132,7 +132,10 @@ import SystemIO
             case .failure(let error): facts[.error, "database"] = error.reason
             case .success(let survey):
                 for (name, value) in survey.variables { facts[.variable, name] = value }
-                for table in survey.keylessTables.prefix(Inspection.tablesListedMax) { facts[.keyless, table.name] = table.engine }
+                for (table, fix) in survey.keylessTables.prefix(Inspection.tablesListedMax) {
+                    facts[.keyless, table.name] = table.engine
+                    facts[.keylessFix, table.name] = fix
+                }
                 for table in survey.nonTransactionalTables.prefix(Inspection.tablesListedMax) { facts[.nonTransactional, table.name] = table.engine }
                 facts[.keylessTableCount] = survey.keylessTables.count
                 facts[.nonTransactionalTableCount] = survey.nonTransactionalTables.count
