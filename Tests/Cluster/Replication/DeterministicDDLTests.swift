@@ -63,8 +63,11 @@ extension LongTier {
                     try other.ok("INSERT INTO d.t VALUES (\(second), 'x')")
                     try client.ok("COMMIT")
                 }
-                try client.ok("ALTER TABLE t ADD n INT AUTO_INCREMENT PRIMARY KEY FIRST")
-                #expect(try client.value("SELECT COUNT(DISTINCT n) FROM t") == "7")
+                try client.refused("NOT-REPEATABLE", "ALTER TABLE t ADD n INT AUTO_INCREMENT PRIMARY KEY FIRST")
+                for sql in ["ALTER TABLE t ADD n INT", "UPDATE t SET n = ROWNUM()", "ALTER TABLE t MODIFY n INT AUTO_INCREMENT PRIMARY KEY"] {
+                    try client.ok(sql)
+                }
+                #expect(try client.rows("SELECT id FROM t ORDER BY n") == ["3", "1", "2", "7", "5", "8", "4"])
                 try client.ok("UPDATE t SET u='changed' WHERE n=2")
                 try client.ok("CREATE TABLE text_only (v TEXT)")
                 try client.ok("INSERT INTO text_only VALUES ('a'), ('A')")
@@ -77,8 +80,7 @@ extension LongTier {
                 for none in ["NULL", "0"] {
                     try client.ok("CREATE OR REPLACE TABLE unnumbered (a BIGINT)")
                     try client.ok("INSERT INTO unnumbered VALUES (1), (2), (3), (\(none)), (\(none))")
-                    try client.ok("ALTER TABLE unnumbered MODIFY a BIGINT NOT NULL AUTO_INCREMENT PRIMARY KEY")
-                    #expect(try client.rows("SELECT a FROM unnumbered") == ["1", "2", "3", "4", "5"])
+                    try client.refused("NOT-REPEATABLE", "ALTER TABLE unnumbered MODIFY a BIGINT NOT NULL AUTO_INCREMENT PRIMARY KEY")
                 }
             }
         }

@@ -15,6 +15,9 @@ struct DDLPreflight {
         case refused(ReplyError)
     }
 
+    /// ER_TABLE_NOT_LOCKED
+    private static let notLockedErrorNumber: UInt32 = 1100
+
     let environment: SessionEnvironment
     let lease: ConnectionLease
     let pins: PinReasons
@@ -43,12 +46,8 @@ struct DDLPreflight {
         let refusal = Self.refusal(condition.failureReason)
         evaluate(condition) { isMet in
             if let isMet { return isMet ? check(conditions, from: index + 1, done: done) : done(refusal) }
-            // LOCK TABLES would commit an open transaction, and release the session's other locks.
-            guard !connection.inTransaction, !pins.contains(.tableLocks), conditions.allSatisfy({ $0.quotedTableName == condition.quotedTableName })
-            else {
-                return done(refusal)
-            }
-            lockTableAndCheckRows(condition) { done($0 ? .allowedUnderLock : refusal) }
+            guard conditions.allSatisfy({ $0.quotedTableName == condition.quotedTableName }) else { return done(refusal) }
+            checkRowsUnderLock(condition, done: done)
         }
     }
 
@@ -97,29 +96,34 @@ struct DDLPreflight {
         }
     }
 
-    /// Locks the table, and leaves it locked if it is empty or its rows could be given the same order on every node.
-    private func lockTableAndCheckRows(_ condition: TablePrecondition, _ done: @escaping (Bool) -> Void) {
-        let conclude: (Bool) -> Void = { isMet in
-            if !isMet { connection.query("UNLOCK TABLES") { _ in } }
-            done(isMet)
+    /// The rows must stay as they were checked until the statement runs, so the table must be locked.
+    private func checkRowsUnderLock(_ condition: TablePrecondition, done: @escaping (Verdict) -> Void) {
+        let refusal: Verdict = Self.refusal(condition.failureReason)
+        guard !pins.contains(.tableLocks) else {
+            // The pin may have outlived the locks. If they are still there, the statement succeeds only if they cover the table.
+            return lease.query(Array("SELECT 1 FROM ".utf8) + condition.quotedTableName + Array(" AS ddbnode_unlocked LIMIT 0".utf8)) { probe in
+                guard case .failure(let error) = probe, error.number == Self.notLockedErrorNumber else { return done(refusal) }
+                checkRows(condition) { done($0 ? .allowed : refusal) }
+            }
         }
+        // LOCK TABLES would commit an open transaction.
+        guard !connection.inTransaction else { return done(refusal) }
         lease.query(Array("LOCK TABLES ".utf8) + condition.quotedTableName + Array(" WRITE".utf8)) { locked in
-            guard case .success = locked else { return done(false) }
-            lease.query(Array("SELECT EXISTS (SELECT 1 FROM ".utf8) + condition.quotedTableName + Array(")".utf8)) { result in
-                if (try? result.get())?.firstField == "0" { return conclude(true) }
-                if condition.requirement == .hasStableRowOrder { sortTableRows(condition, conclude) } else { conclude(false) }
+            guard case .success = locked else { return done(refusal) }
+            checkRows(condition) { isMet in
+                if !isMet { connection.query("UNLOCK TABLES") { _ in } }
+                done(isMet ? .allowedUnderLock : refusal)
             }
         }
     }
 
-    private func sortTableRows(_ condition: TablePrecondition, _ done: @escaping (Bool) -> Void) {
-        lease.query(RowOrder.columnsQuery(condition, connection.charset)) { result in
-            guard let order = (try? result.get()).flatMap({ RowOrder(condition.quotedTableName, numbered: condition.autoIncrementColumn, $0) }) else {
-                return done(false)
-            }
-            lease.query(order.determinismCheckSQL) { result in
-                guard (try? result.get())?.firstField == "1" else { return done(false) }
-                lease.query(order.alterOrderBySQL) { done((try? $0.get()) != nil) }
+    private func checkRows(_ condition: TablePrecondition, _ done: @escaping (Bool) -> Void) {
+        lease.query(condition.metadataQuery(connection.charset)) { metadata in
+            guard case .success(let shape) = metadata else { return done(false) }
+            let sqlMode: String = connection.session.sqlMode ?? environment.defaults.sqlMode
+            let keepsZero: Bool = shape["keeps_zero"] == "1" || condition.hasSessionSQLMode && sqlMode.contains("NO_AUTO_VALUE_ON_ZERO")
+            lease.query(condition.offendingRowQuery(isVersioned: shape["versioned"] == "1", keepsZero: keepsZero)) { result in
+                done((try? result.get())?.rows.isEmpty == true)
             }
         }
     }
@@ -144,17 +148,37 @@ extension TablePrecondition {
              AND INDEX_NAME NOT IN (SELECT INDEX_NAME FROM information_schema.STATISTICS WHERE \(place) AND COLUMN_NAME IN \
             (\(droppedKeyAndColumnNames.map { SQLText.hexLiteral($0, in: charset) }.joined(separator: ","))))
             """
+        // The server keeps the zeros of a column that has AUTO_INCREMENT already.
+        let keepsZero: String = """
+            EXISTS (SELECT 1 FROM information_schema.COLUMNS WHERE \(place) AND EXTRA LIKE '%auto_increment%' \
+            AND COLUMN_NAME=\(SQLText.hexLiteral(numberedColumn ?? [], in: charset)))
+            """
         let text = """
             SELECT (SELECT ENGINE FROM information_schema.TABLES WHERE \(place)) AS engine, \
             (SELECT TABLE_TYPE='SYSTEM VERSIONED' FROM information_schema.TABLES WHERE \(place)) AS versioned, \
             (SELECT COUNT(*) FROM information_schema.STATISTICS WHERE \(place) AND NON_UNIQUE=0\(dropped)\(droppedColumns)) AS uniques, \
             (SELECT COUNT(*) FROM information_schema.STATISTICS WHERE \(place) AND INDEX_TYPE='SPATIAL') AS spatial_keys, \
-            EXISTS (SELECT 1 FROM information_schema.STATISTICS WHERE \(place) AND NON_UNIQUE=0 \
-            GROUP BY INDEX_NAME HAVING SUM(NULLABLE='YES')=0) AS is_ordered, \
+            EXISTS (SELECT 1 FROM information_schema.COLUMNS WHERE \(place) AND COLUMN_KEY='PRI') AS is_ordered, \
+            \(numberedColumn == nil ? "0" : keepsZero) AS keeps_zero, \
             (SELECT COUNT(*) FROM information_schema.REFERENTIAL_CONSTRAINTS WHERE CONSTRAINT_SCHEMA=\(schema) AND TABLE_NAME=\(name) \
             AND (DELETE_RULE LIKE 'SET%' OR DELETE_RULE='CASCADE' OR UPDATE_RULE LIKE 'SET%' OR UPDATE_RULE='CASCADE')) AS cascades
             """
         return Array(text.utf8)
+    }
+
+    private var numberedColumn: [UInt8]? { if case .isNumbered(let column)? = exemption { column } else { nil } }
+
+    /// Returns a query that finds a row if the table's rows violate the precondition.
+    ///
+    /// - Parameter keepsZero: whether 0 counts as a number. A value below 1 may become 0 in the column's new type.
+    fileprivate func offendingRowQuery(isVersioned: Bool, keepsZero: Bool) -> [UInt8] {
+        let rows: [UInt8] = Array("SELECT 1 FROM ".utf8) + quotedTableName + Array((isVersioned ? " FOR SYSTEM_TIME ALL" : "").utf8)
+        guard let column = numberedColumn.map({ SQLText.quoted(name: $0) }) else {
+            return rows + Array((requirement == .isEmpty ? " LIMIT 1" : " LIMIT 1 OFFSET 1").utf8)
+        }
+        // `sql_auto_is_null` would change the meaning of IS NULL.
+        let hasNumber: [UInt8] = keepsZero ? column + Array(" IS NOT NULL".utf8) : column + Array(" >= 1".utf8)
+        return rows + Array(" WHERE (".utf8) + hasNumber + Array(") IS NOT TRUE LIMIT 1".utf8)
     }
 
     private var droppedKeyAndColumnNames: [[UInt8]] {
@@ -166,9 +190,11 @@ extension TablePrecondition {
 
     /// Whether the metadata satisfies the precondition. Returns nil if that depends on the table's rows.
     fileprivate func isSatisfied(_ shape: SmallResult) -> Bool? {
+        if exemption == .hasNoUniqueKey, shape["uniques"] == "0" { return true }
         let isInnoDB = shape["engine"] == "InnoDB"
         switch requirement {
         case .isEmpty: return nil
+        // The server shows a unique key as `PRI` if InnoDB orders the rows by it. A key on a prefix or a hash does not.
         case .hasStableRowOrder: return isInnoDB && shape["is_ordered"] == "1" ? true : nil
         case .hasUniqueKey: return !isInnoDB || shape["uniques"] != "0"
         case .hasUniqueKeyIfSpatial: return shape["spatial_keys"] == "0" || shape["uniques"] != "0"

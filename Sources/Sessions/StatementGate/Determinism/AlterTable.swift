@@ -5,8 +5,12 @@ struct AlterTable {
     private(set) var hasNondeterministicColumn = false
     /// Whether existing rows are assigned AUTO_INCREMENT values.
     private(set) var assignsAutoIncrement = false
-    /// The name of the existing column that becomes AUTO_INCREMENT, if any.
+    /// The name of the existing column that becomes AUTO_INCREMENT, unless another column does so too.
     private(set) var autoIncrementColumn: [UInt8]?
+    /// Whether every clause begins with ADD, so that no existing key gets other values.
+    private(set) var onlyAdds: Bool = true
+    /// Whether it has ORDER BY. The order of rows that sort as equal depends on each node's sort buffer.
+    private(set) var sortsRows: Bool = false
     private(set) var movesTablespace = false
     private(set) var addsUniqueKey = false
     private(set) var addsSpatialKey = false
@@ -25,12 +29,13 @@ struct AlterTable {
         // Skip NOWAIT or WAIT n.
         if tokens.word(start) == "nowait" { start += 1 }
         if tokens.word(start) == "wait", start + 1 < item.upperBound, tokens.elements[start + 1].kind == .number { start += 2 }
+        if tokens.word(start) != "add" { onlyAdds = false }
         switch tokens.word(start) {
         case "add": analyzeAdd(tokens, start + 1..<max(start + 1, item.upperBound))
         case "modify", "change":
-            analyzeColumn(tokens, start + 1..<max(start + 1, item.upperBound), isNew: false)
             var name = start + (tokens.word(start + 1) == "column" ? 2 : 1)
             if tokens.hasWords("if", "exists", at: name) { name += 2 }
+            analyzeColumn(tokens, name..<max(name, item.upperBound), isNew: false)
             let first = tokens.word(start) == "change" ? name + 1 : name
             guard let column = TableColumn(tokens, first..<max(first, item.upperBound)) else { return }
             columnChanges.append(.define(column, replacing: tokens.name(name).lowercased()))
@@ -38,6 +43,7 @@ struct AlterTable {
             columnChanges.append(.rename(tokens.name(item.upperBound - 3).lowercased(), to: tokens.name(item.upperBound - 1).lowercased()))
         case "drop": analyzeDrop(tokens, start + 1..<max(start + 1, item.upperBound))
         case "discard", "import": if tokens.hasTopLevelWord(["tablespace"], in: item) { movesTablespace = true }
+        case "order": sortsRows = true
         case "alter", "rename", "convert": break
         default: engines += tokens.engines(in: item)
         }
@@ -71,8 +77,8 @@ struct AlterTable {
         if isNew, tokens.hasNondeterministicDefault(in: column) { addsNondeterministicDefault = true }
         let behindName = min(column.lowerBound + 1, column.upperBound)..<column.upperBound
         if tokens.hasTopLevelWord(["auto_increment", "serial"], in: behindName) {
+            autoIncrementColumn = isNew || assignsAutoIncrement ? nil : tokens.elements[column.lowerBound].content
             assignsAutoIncrement = true
-            if !isNew, !column.isEmpty { autoIncrementColumn = tokens.elements[column.lowerBound].content }
         }
         if tokens.hasTopLevelWord(["primary", "unique", "serial", "key"], in: behindName) { addsUniqueKey = true }
     }

@@ -58,7 +58,7 @@ package struct TablePrecondition: Sendable, Hashable {
     package enum Requirement: Sendable, Hashable {
         /// The table has no rows.
         case isEmpty
-        /// The table is empty, or InnoDB stores its rows in key order, which is the same on every node.
+        /// The table has at most one row, or InnoDB stores its rows in key order, which is the same on every node.
         case hasStableRowOrder
         /// The table has a PRIMARY or UNIQUE key other than the listed ones.
         case hasUniqueKey(besides: [[UInt8]])
@@ -76,12 +76,21 @@ package struct TablePrecondition: Sendable, Hashable {
         case hasReplicableColumns(after: [ColumnChange])
     }
 
+    package enum OrderExemption: Sendable, Hashable {
+        /// Every row has a number in this existing column, which becomes AUTO_INCREMENT.
+        case isNumbered(column: [UInt8])
+        /// The table has no unique key, so ALTER IGNORE finds no duplicates.
+        case hasNoUniqueKey
+    }
+
     /// The table's database, or nil for the session's current database.
     package let database: [UInt8]?
     package let table: [UInt8]
     package let requirement: Requirement
-    /// An existing column that becomes AUTO_INCREMENT. Its rows without a value are numbered after the current maximum.
-    package var autoIncrementColumn: [UInt8]?
+    /// A condition under which the requirement need not hold, because the statement then does not depend on the order of the rows.
+    package var exemption: OrderExemption?
+    /// Whether the statement certainly runs under the `sql_mode` that the session has at the check.
+    package var hasSessionSQLMode: Bool = false
     /// The reason to report if the check fails.
     package let failureReason: NondeterminismReason
 

@@ -32,8 +32,9 @@ package enum NondeterminismReason: Hashable, Sendable, CaseIterable {
                 + "it in the query"
         case .nondeterministicSchedule: "each node evaluates an event's schedule, and this schedule is nondeterministic; use a literal time"
         case .unorderedAutoIncrement:
-            "no key orders the rows, so each node could number them differently; create another table with the AUTO_INCREMENT key and fill "
-                + "it with INSERT … SELECT … ORDER BY"
+            "no key orders the rows, so each node could number them differently; under LOCK TABLES, add the column without AUTO_INCREMENT, "
+                + "fill it with UPDATE … SET id = ROWNUM(), and then MODIFY it to AUTO_INCREMENT (ddbnode doctor prints these steps); a 0 counts "
+                + "as a number only with NO_AUTO_VALUE_ON_ZERO in the session's sql_mode"
         case .unorderedAlterIgnore:
             "no key orders the rows, so each node could keep a different duplicate; delete the duplicates first, and omit IGNORE"
         case .createIgnoreSelect:
@@ -79,8 +80,8 @@ package enum NondeterminismReason: Hashable, Sendable, CaseIterable {
             "`ALTER TABLE … ADD c … DEFAULT` of `UUID()`, `RAND()`, `NEXTVAL()`, `USER()`, `SYSDATE()`, `@@variable`, … on a table with rows"
         case .nondeterministicColumn: "a generated column such as `… AS (UUID())`"
         case .nondeterministicSchedule: "`CREATE EVENT … AT NOW() + INTERVAL RAND() * 9 DAY`"
-        case .unorderedAutoIncrement: "`ALTER TABLE … ADD … AUTO_INCREMENT` on a table with rows and without a key that orders them"
-        case .unorderedAlterIgnore: "`ALTER IGNORE TABLE` on such a table"
+        case .unorderedAutoIncrement: "`ALTER TABLE … AUTO_INCREMENT` that numbers rows, unless the table is InnoDB and has a primary key"
+        case .unorderedAlterIgnore: "`ALTER IGNORE TABLE` that can meet duplicates, on such a table"
         case .createIgnoreSelect: "`CREATE TABLE … IGNORE SELECT`"
         case .directoryClause: "`DATA DIRECTORY`, `INDEX DIRECTORY`"
         case .tablespaceFile: "`ALTER TABLE … DISCARD TABLESPACE`, `… IMPORT TABLESPACE`"
@@ -89,7 +90,7 @@ package enum NondeterminismReason: Hashable, Sendable, CaseIterable {
         case .versionedCascade: "`WITH SYSTEM VERSIONING` together with `FOREIGN KEY … ON DELETE CASCADE`, `SET NULL`, …"
         case .transactionVersioning: "`BIGINT UNSIGNED AS ROW START`"
         case .timeZoneInStoredColumn: "`… AS (DATE(ts))`, stored or indexed, of a `TIMESTAMP`, or `… AS (UNIX_TIMESTAMP(dt)) STORED` of a `DATETIME`"
-        case .uncheckedStoredColumn: "`ALTER TABLE … AS (…) STORED` in a stored program, or among other statements"
+        case .uncheckedStoredColumn: "`ALTER TABLE … AS (…) STORED` in a stored program"
         case .renamedTemporaryTable: "`RENAME TABLE` of a temporary table"
         case .localStatistics: "`ANALYZE LOCAL TABLE … PERSISTENT FOR …`"
         case .innoDBStatisticsWrite: "changes to `mysql.innodb_table_stats`, `mysql.innodb_index_stats`"

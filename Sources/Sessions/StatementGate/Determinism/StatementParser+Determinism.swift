@@ -30,10 +30,11 @@ extension StatementParser {
 
     private mutating func addTablePrecondition(
         _ table: (database: [UInt8]?, table: [UInt8], next: Int), _ question: TablePrecondition.Requirement, else otherwise: NondeterminismReason,
-        numbered: [UInt8]? = nil
+        unless exemption: TablePrecondition.OrderExemption? = nil
     ) {
-        let look = TablePrecondition(
-            database: table.database, table: table.table, requirement: question, autoIncrementColumn: numbered, failureReason: otherwise)
+        var look = TablePrecondition(
+            database: table.database, table: table.table, requirement: question, exemption: exemption, failureReason: otherwise)
+        look.hasSessionSQLMode = dynamicSQLDepth == 0 && !result.sessionFacts.contains(.setsForStatement)
         mergeDeterminism(Determinism(looks: [look]))
     }
 
@@ -225,17 +226,22 @@ extension StatementParser {
         analyzeTableOptions(tokens, changes.engines)
         if changes.movesTablespace { record(.tablespaceFile) }
         if changes.hasNondeterministicColumn { record(.nondeterministicColumn) }
-        // These checks come first, because one that locks the table is the last to run.
         analyzeColumnChanges(changes.columnChanges, table)
-        if changes.addsNondeterministicDefault { addTablePrecondition(table, .isEmpty, else: .nondeterministicDefault) }
-        if changes.assignsAutoIncrement {
-            addTablePrecondition(table, .hasStableRowOrder, else: .unorderedAutoIncrement, numbered: changes.autoIncrementColumn)
-        }
-        if (1..<object).contains(where: { tokens.word($0) == "ignore" }) {
-            addTablePrecondition(table, .hasStableRowOrder, else: .unorderedAlterIgnore)
-        }
         analyzeKeyChanges(changes, table)
         analyzeSystemVersioning(changes, tokens, table)
+        analyzeRowChanges(changes, table, ignoresErrors: (1..<object).contains { tokens.word($0) == "ignore" })
+    }
+
+    /// A check that reads the table's rows is the last to run. So these come after all others, and each implies those that follow it.
+    private mutating func analyzeRowChanges(_ changes: AlterTable, _ table: (database: [UInt8]?, table: [UInt8], next: Int), ignoresErrors: Bool) {
+        if changes.addsNondeterministicDefault { addTablePrecondition(table, .isEmpty, else: .nondeterministicDefault) }
+        let order: TablePrecondition.Requirement = changes.sortsRows ? .isEmpty : .hasStableRowOrder
+        if ignoresErrors, changes.addsUniqueKey || !changes.onlyAdds {
+            addTablePrecondition(table, order, else: .unorderedAlterIgnore, unless: changes.addsUniqueKey ? nil : .hasNoUniqueKey)
+        }
+        guard changes.assignsAutoIncrement else { return }
+        let exemption: TablePrecondition.OrderExemption? = changes.autoIncrementColumn.map { .isNumbered(column: $0) }
+        addTablePrecondition(table, order, else: .unorderedAutoIncrement, unless: exemption)
     }
 
     private mutating func analyzeColumnChanges(_ changes: [ColumnChange], _ table: (database: [UInt8]?, table: [UInt8], next: Int)) {

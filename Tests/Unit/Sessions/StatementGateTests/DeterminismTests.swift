@@ -141,6 +141,21 @@ struct RepetitionTests {
         #expect(looks("ALTER TABLE t ADD PRIMARY KEY (id), ADD COLUMN serial INT, AUTO_INCREMENT=7") == ["t: hasReplicableColumns"])
     }
 
+    @Test func `the order of rows does not matter if no row is numbered or dropped`() {
+        func exemptions(_ sql: String) -> [TablePrecondition.OrderExemption?] {
+            let checks = sorted(sql).classification?.determinism.tablePreconditions ?? []
+            return checks.filter { $0.requirement == .hasStableRowOrder }.map(\.exemption)
+        }
+        for clause in ["MODIFY id", "MODIFY COLUMN id", "MODIFY COLUMN IF EXISTS `id`", "CHANGE COLUMN id other"] {
+            #expect(exemptions("ALTER TABLE t \(clause) INT AUTO_INCREMENT") == [.isNumbered(column: Array("id".utf8))], "\(clause)")
+        }
+        #expect(exemptions("ALTER TABLE t ADD IF NOT EXISTS n SERIAL, MODIFY IF EXISTS id INT AUTO_INCREMENT") == [nil])
+        #expect(exemptions("ALTER IGNORE TABLE t ADD c INT, ADD INDEX (c)") == [])
+        #expect(exemptions("ALTER IGNORE TABLE t MODIFY c TINYINT") == [.hasNoUniqueKey])
+        #expect(exemptions("ALTER IGNORE TABLE t MODIFY id SERIAL") == [nil, .isNumbered(column: Array("id".utf8))])
+        #expect(looks("ALTER TABLE t ADD id SERIAL, ORDER BY c") == ["t: isEmpty"])
+    }
+
     @Test func `tables are looked at where keys, versions or names matter`() {
         #expect(looks("RENAME TABLE a TO b, d.c TO e").count == 2)
         #expect(looks("CREATE SPATIAL INDEX s ON t (g)") == ["t: hasUniqueKey(besides: [])"])
