@@ -114,7 +114,8 @@ package struct NodeProfile: Equatable, Sendable {
             ["readers", hasNoReaders ? "none" : nil], ["rebuild", rebuildRequest?.rawValue], ["rebuild.turn", turn], ["verification", verification],
             ["snapshots", snapshotCount.map { "\($0)" }], ["failover", hasManualFailover ? "manual" : nil],
             ["configuration", configurationFingerprint], ["votes", wantsVote ? nil : "no"], ["site", isInPreferredSite ? "preferred" : nil],
-            ["journal", hasJournalFiles ? "yes" : nil], ["series", series?.description], ["definitions", definitionCursor], ["shape", mismatchedTable],
+            ["journal", hasJournalFiles ? "yes" : nil], ["series", series?.description], ["definitions", definitionCursor],
+            ["shape", mismatchedTable],
         ]
         return fixed.filter { $0[1] != nil } + sharedSettings.sorted { $0.key < $1.key }.map { [Self.sharedSettingPrefix + $0.key, $0.value] }
             + slaveSeries.sorted { $0.key < $1.key }.map { ["\(Self.slaveSeriesPrefix)\($0.key)", "\($0.value)"] }

@@ -35,7 +35,8 @@ import TableChecksums
     /// On a master with slaves, names those with which not all known changes have been compared yet.
     package var statusFields: [StatusField] {
         let pending: [String] = slaves.filter { !$0.value.isCurrent }.keys.sorted().map { "\($0)" }
-        return slaves.isEmpty ? [] : [StatusField("verify.definitions", pending.isEmpty ? "current" : "pending for \(pending.joined(separator: ","))")]
+        return slaves.isEmpty
+            ? [] : [StatusField("verify.definitions", pending.isEmpty ? "current" : "pending for \(pending.joined(separator: ","))")]
     }
 
     /// Call this once a second.

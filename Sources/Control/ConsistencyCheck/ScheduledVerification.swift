@@ -53,7 +53,9 @@ import TableChecksums
         let isDue: Bool? = intervalMs.map { verifier.record.resumesAt != nil || unixMs >= verifier.record.dueAtMs(intervalMs: $0) }
         var next: VerifyPlanner = planner
         let rewritten: Set<TableName> = pendingRows.dueTables(replicating: Set(slaves.keys), nowMs: nowMs)
-        guard let work = next.ticked(slaves: slaves, hasDifferences: !suspected.isEmpty, hasPendingTables: !rewritten.isEmpty, isDue: isDue, nowMs: nowMs)
+        guard
+            let work = next.ticked(
+                slaves: slaves, hasDifferences: !suspected.isEmpty, hasPendingTables: !rewritten.isEmpty, isDue: isDue, nowMs: nowMs)
         else { return planner = next }
         // Ending an interrupted run changes the planner, so the plan is adopted afterwards.
         verifier.endBackgroundWork()

@@ -131,7 +131,9 @@ import TableChecksums
         result.unsettled.formUnion(unrepaired)
 
         var known: KnownDifferences = verifier.knownDifferences
-        let found: [KnownDifferences.Difference] = Set(result.differences.keys).subtracting(unrepaired).map { KnownDifferences.Difference(id, $0.entry) }
+        let found: [KnownDifferences.Difference] = Set(result.differences.keys).subtracting(unrepaired).map {
+            KnownDifferences.Difference(id, $0.entry)
+        }
         known.replaceEntries({ $0.node == id && DefinitionName(entry: $0.name).map(result.settles) == true }, found: Set(found))
         verifier.storeDifferences(known)
 

@@ -36,7 +36,8 @@ package struct VerifyOutcome {
     package var tableRows: [[String?]] {
         lines.sorted { a, b in (a.name?.description ?? "\u{10FFFF}", a.node) < (b.name?.description ?? "\u{10FFFF}", b.node) }.map { line in
             [
-                line.name?.database, line.name.flatMap { DefinitionName(entry: $0)?.description ?? $0.table }, "\(line.node)", line.rows.map { "\($0)" }, line.state.rawValue, line.detail,
+                line.name?.database, line.name.flatMap { DefinitionName(entry: $0)?.description ?? $0.table }, "\(line.node)",
+                line.rows.map { "\($0)" }, line.state.rawValue, line.detail,
             ]
         }
     }

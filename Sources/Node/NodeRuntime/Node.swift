@@ -147,7 +147,9 @@ import TableChecksums
             backup.tick()
             if let record = roles.leaderLink?.masterProfile?.verification { verifier.adoptRecord(record) }
             verifySchedule.tick(slaves: database.settingsDuty == .master ? roles.current.master?.slaves.profiles : nil)
-            definitionMonitor.tick(slaves: roles.isMaster && database.isServing ? roles.current.master?.slaves.profiles : nil, mayWrite: database.settingsDuty == .master)
+            definitionMonitor.tick(
+                slaves: roles.isMaster && database.isServing ? roles.current.master?.slaves.profiles : nil, mayWrite: database.settingsDuty == .master
+            )
             if !clients.sharedState.replicas.sortedByServerID.isEmpty { context.replicationLog.recordBinlogUse() }
             leaderSearch.tick()
             copyGuard.tick()

@@ -70,7 +70,8 @@ extension ClusterTier {
             let child = "CREATE TABLE orders (id INT PRIMARY KEY, FOREIGN KEY (id) REFERENCES customer (id))"
             try Cluster.runWithSchema(Self.schema + [child]) { cluster in
                 let backups = cluster.root + "/backups"
-                let enable = "mkdir \(backups) && \(NodeProcess.binary) backup enable \(cluster.master.address) --repository \(backups) --key-file \(backups).key"
+                let enable =
+                    "mkdir \(backups) && \(NodeProcess.binary) backup enable \(cluster.master.address) --repository \(backups) --key-file \(backups).key"
                 let enabled = Processes.shell(enable)
                 try #require(enabled.code == 0, "\(enabled.output)")
                 #expect(cluster.master.mariadb("GRANT SELECT, PROCESS ON d.* TO report IDENTIFIED BY 'a'").code != 0)
@@ -78,7 +79,8 @@ extension ClusterTier {
                     cluster.master.health?.contains("node 2 (account report@%), node 3 (account report@%)") == true
                 }
                 try waitUntil("the master is backed up", within: 90) {
-                    cluster.master.logText.split(separator: "the archive may differ from the master").last?.contains("a base backup is complete") == true
+                    cluster.master.logText.split(separator: "the archive may differ from the master").last?.contains("a base backup is complete")
+                        == true
                         && cluster.master.logText.contains("the archive may differ from the master")
                 }
 

@@ -94,7 +94,8 @@ package import SchemaCatalog
         let applied: [SchemaScope] = unapplied.filter { $0.sequence <= position.sequence }.map(\.scope)
         invalidate(applied)
         // The `DefinitionWatch` only counts the statements on routines, and would otherwise have all of them compared.
-        shared.definitionChanges.record(applied.filter { $0.kind == .routines }.map { DefinitionScope(.routines, database: $0.database, name: $0.name) })
+        shared.definitionChanges.record(
+            applied.filter { $0.kind == .routines }.map { DefinitionScope(.routines, database: $0.database, name: $0.name) })
         unapplied.removeAll { $0.sequence <= position.sequence }
     }
 

@@ -54,7 +54,8 @@ final class LockProbe {
     /// - Parameter milliseconds: the longest wait for each. With 0, no other client can queue behind the probe.
     func attempt(_ locks: ArraySlice<Lock>, milliseconds: Int, done: @escaping (Bool) -> Void) {
         guard let lock = locks.first else { return done(true) }
-        let limit: String = milliseconds == 0 ? "lock_wait_timeout=0, innodb_lock_wait_timeout=0" : "max_statement_time=\(Double(milliseconds) / 1000)"
+        let limit: String =
+            milliseconds == 0 ? "lock_wait_timeout=0, innodb_lock_wait_timeout=0" : "max_statement_time=\(Double(milliseconds) / 1000)"
         run("SET STATEMENT \(limit) FOR \(lock.sql)") { [self] isBlocked in
             isBlocked ? done(false) : attempt(locks.dropFirst(), milliseconds: milliseconds, done: done)
         }

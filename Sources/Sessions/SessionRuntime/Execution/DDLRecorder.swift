@@ -75,7 +75,8 @@ struct DDLRecorder {
     }
 
     /// An error does not prove that nothing has changed. Definitions are compared with the slaves', and changed accounts are replicated.
-    func statementFailed(_ statement: LocalStatement, _ error: DatabaseError, _ lease: ConnectionLease, mode: LexicalMode, done: @escaping () -> Void) {
+    func statementFailed(_ statement: LocalStatement, _ error: DatabaseError, _ lease: ConnectionLease, mode: LexicalMode, done: @escaping () -> Void)
+    {
         guard statement.classification.mayRunProgram || !Self.errorsBeforeExecution.contains(error.number) else { return done() }
         let database: String = String(decoding: lease.connection.session.database ?? [], as: UTF8.self)
         var scopes: [DefinitionScope] = DefinitionScope.changed(

@@ -50,7 +50,8 @@ struct DefinitionTests {
         pending.add(table, slaves: [present, absent])
         pending.began([table])
         pending.finished(missing: [absent], nowMs: 0)
-        #expect(pending.dueTables(replicating: [present], nowMs: 60_000).isEmpty && pending.dueTables(replicating: [absent], nowMs: 60_000) == [table])
+        #expect(
+            pending.dueTables(replicating: [present], nowMs: 60_000).isEmpty && pending.dueTables(replicating: [absent], nowMs: 60_000) == [table])
         pending.began([table])
         pending.add(table, slaves: [present])
         pending.finished(missing: [], nowMs: 0)
