@@ -1,6 +1,7 @@
 """The oracle `failures`: after DDL and account statements that fail or are killed, all nodes must be equal, and none may need a rebuild."""
 
 import contextlib
+import re
 import time
 from collections import Counter
 from collections.abc import Callable
@@ -18,6 +19,7 @@ DDL_STEPS, ACCOUNT_STEPS = 24, 80
 PARENTS = {"b": "a", "c": "b", "e": "a"}
 TABLES = ["a", *PARENTS]
 ENDINGS = ["COMMIT", "KILL QUERY", "KILL QUERY", "KILL", "lock_wait_timeout", "max_statement_time"]
+PRIVILEGES = ["SELECT", "INSERT", "PROCESS", "EXECUTE", "SELECT (id)", "UPDATE (id, n)", "SELECT (missing)"]
 USERS, ROLES = ["u", "v@localhost", "`o'x`@'10.%'", "`größe`", "root@'127.0.0.1'"], ["r", "s"]
 
 
@@ -79,7 +81,7 @@ def account_statement(dice: Random) -> str:
         chosen = dice.sample([*USERS, *USERS, *ROLES, "nobody", "PUBLIC"], dice.choice([1, 1, 2, 3]))
         return ", ".join(name + (f" IDENTIFIED BY 'p{dice.randrange(9)}'" if password and dice.random() < 0.3 else "") for name in chosen)
 
-    privileges = ", ".join(dice.sample(["SELECT", "INSERT", "PROCESS", "EXECUTE", "SELECT (id)", "UPDATE (id, n)", "SELECT (missing)"], dice.choice([1, 2])))
+    privileges = ", ".join(dice.sample(PRIVILEGES, dice.choice([1, 2])))
     level, role, user = dice.choice(["*.*", "d.*", "d.a", "d.missing", "PROCEDURE d.p"]), dice.choice(ROLES), dice.choice(USERS)
     return dice.choice([
         *[f"GRANT {privileges} ON {level} TO {grantees(True)}"] * 5, *[f"REVOKE {privileges} ON {level} FROM {grantees()}"] * 3,
@@ -90,12 +92,18 @@ def account_statement(dice: Random) -> str:
         f"SET DEFAULT ROLE {role} FOR {user}"])
 
 
+def with_sorted_columns(grant: str) -> str:
+    """The server lists the columns of a privilege in the order in which it has loaded them."""
+    return re.sub(r"\((`[^)]*`)\)", lambda columns: str(sorted(columns[1].split(", "))), grant)
+
+
 def accounts_at(socket: Path) -> dict[str, list[str]]:
     """What the server itself says of each account, which comes from its memory and not from its tables."""
     with Client(socket) as client:
         names = client.rows("SELECT QUOTE(User), QUOTE(Host), is_role FROM mysql.user WHERE User NOT LIKE 'ddbnode%' AND User <> 'mariadb.sys'")
         accounts = [f"{user}" if is_role == "Y" else f"{user}@{host}" for user, host, is_role in names]
-        return {name: sorted(str(row) for verb in ("GRANTS FOR", "CREATE USER") for row in client.run(f"SHOW {verb} {name}").rows)
+        verbs = ["SHOW GRANTS FOR", "SHOW CREATE USER"]
+        return {name: sorted(with_sorted_columns(str(row)) for verb in verbs for row in client.run(f"{verb} {name}").rows)
                 for name in accounts if name != "'root'@'localhost'"}
 
 
@@ -105,7 +113,8 @@ def require_equal(bed: Testbed, after: str) -> None:
     for slave in bed.slaves():
         different = differences(contents_at(master, "d"), contents_at(database_socket(slave), "d"))
         expected, found = accounts_at(master), accounts_at(database_socket(slave))
-        different |= {name: f"{found.get(name)} instead of {expected.get(name)}" for name in expected | found if expected.get(name) != found.get(name)}
+        changed = [name for name in expected | found if expected.get(name) != found.get(name)]
+        different |= {name: f"{found.get(name)} instead of {expected.get(name)}" for name in changed}
         require(not different, f"node {slave.number} differs after {after}: {different}")
     bed.require_no_rebuild()
 

@@ -102,7 +102,7 @@ final class ArchiveReplay {
                         try server.connect().transcoded(sql, collationID: collation)
                     })
             }
-            uncheckedTables.ddlRead(SchemaScope.changed(by: event))
+            uncheckedTables.ddlRead(StatementEvent(event)?.schemaScopes ?? [])
             if type == .tableMap, let shape = TableShape(event) { try check(shape) }
             try append(event, type: type)
         case .end(let gtid):
