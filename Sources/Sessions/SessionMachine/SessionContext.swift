@@ -4,6 +4,8 @@ package import StatementGate
 /// The facts outside a session that its decisions depend on, at the time of one event.
 package struct SessionContext {
     package var node: NodeConditions
+    /// Whether the statement belongs to a request for whose end a switchover waits.
+    package var delaysSwitchover: Bool = false
     package var connection: LocalConnection
     /// The position that this node's database has applied.
     package var appliedPosition: Position

@@ -43,7 +43,8 @@ struct StatementRouter {
         isForwarded = session.isForwarded
         lastRanOnMaster = session.lastRanOnMaster
         isHeldForSwitchover = session.isHeldForSwitchover
-        hasWorkToFinish = localPins.contains(.transaction) || localPins.contains(.advisoryLocks) && !session.isLockGraceOver
+        let mayUseLocks: Bool = localPins.contains(.advisoryLocks) && !session.isLockGraceOver
+        hasWorkToFinish = localPins.contains(.transaction) || mayUseLocks || context.delaysSwitchover
         isPinnedToMaster = session.forwarding.session.isPinnedToMaster
         mayHaveLastValuesOnMaster = session.forwarding.session.mayHaveLastValues
         isBoundToMaster = session.isBoundToMaster

@@ -445,7 +445,7 @@ package final class ClientSession: IterationEndWork {
     func activeWork(endingReaderAfterMs idleMs: Int, holdsReplayable: Bool) -> ActiveWork? {
         statementDriver.leaveDirectPath()
         let connection = statementDriver.localExecutor.connection
-        let isReplayable = statementDriver.replayer.canSurviveSwitchover
+        let isReplayable = statementDriver.replayer.canSurviveSwitchover && !statementDriver.delaysSwitchover
         if carriesVariables(graceMs: idleMs) { return ActiveWork(connectionID: connection.currentConnection?.connectionID ?? 0, isReplayable: true) }
         if holdsReplayable, isReplayable {
             scope.state.holdForSwitchover()
@@ -453,7 +453,8 @@ package final class ClientSession: IterationEndWork {
         }
         // The statement that was running when the session was held has left a transaction, which the session must be able to end.
         if scope.localState.inTransaction { scope.state.releaseSwitchoverHold() }
-        var isActive: Bool { scope.machine.isWriting || scope.localState.inTransaction && connection.currentConnection?.isOpen == true }
+        let isWriting: Bool = scope.machine.isWriting || statementDriver.delaysSwitchover
+        var isActive: Bool { isWriting || scope.localState.inTransaction && connection.currentConnection?.isOpen == true }
         if isActive, isIdle, !isReplayable, EventLoop.nowMs() - lastActiveAtMs >= idleMs, !scope.localState.hasWritten,
             connection.pinnedConnection?.residue.needsReset == false
         {
@@ -472,7 +473,7 @@ package final class ClientSession: IterationEndWork {
 
     /// Turns the session's user variables into settings, which outlive a switchover. Returns whether that is still in progress.
     private func carriesVariables(graceMs: Int) -> Bool {
-        guard scope.state.needsVariablesCarried else { return false }
+        guard scope.state.needsVariablesCarried, !statementDriver.delaysSwitchover else { return false }
         let carrier = variableCarrier ?? UserVariableCarrier(scope, statementDriver)
         variableCarrier = carrier
         let isInGrace = EventLoop.nowMs() - (environment.switchoverBeganAtMs ?? 0) < graceMs

@@ -74,6 +74,7 @@ final class StatementDriver: IterationEndWork {
             context.unixTimeMs = WallClock.unixTimeMs()
             context.mayHaveTemporaryIndex = environment.sharedState.mayHaveTemporaryIndex.isSet
         } else {
+            if context.node.delaysNewWrites { context.delaysSwitchover = delaysSwitchover }
             if scope.state.isForwarded { context.releasedPosition = environment.appliedPosition.releasedPosition }
             context.isThrottling = environment.sharedState.writeGate.isThrottling
             let inTransaction: Bool = inPlace(&scope.state) { $0.inTransaction }
@@ -162,9 +163,7 @@ final class StatementDriver: IterationEndWork {
     private func perform(_ action: SessionMachine.Action) {
         switch action {
         case .classify(let sql, let form): perform(scope.machine.classified(earlyVerdict.take() ?? judge(sql, form), context))
-        case .split(let sql, let number, let options):
-            scope.splitRequest = SplitRequest(gate.makeSplitter(sql), number: number, options: options)
-            runNextStatement()
+        case .split(let sql, let number, let options): beginSplitRequest(sql, number: number, options)
         case .backOff(let milliseconds):
             environment.loop.after(milliseconds: milliseconds) { [self] in perform(scope.machine.backoffEnded(context)) }
         case .awaitAdmission:
@@ -234,6 +233,16 @@ final class StatementDriver: IterationEndWork {
     func replyToKill(_ error: ReplyError?) { send(error.map { .error($0) } ?? .ok(ResultEnd(position: environment.appliedPosition.value))) }
 
     // MARK: Requests of several statements
+
+    var delaysSwitchover: Bool { scope.splitRequest?.delaysSwitchover == true }
+
+    private func beginSplitRequest(_ sql: [UInt8], number: UInt64, _ options: RunOptions) {
+        // A switchover that no longer waits for this session may have passed the point after which nothing must be written.
+        let isAwaited: Bool = !environment.conditions.delaysNewWrites || scope.localState.inTransaction && !scope.state.isHeldForSwitchover
+        let delaysSwitchover: Bool = scope.state.isForwarded && isAwaited
+        scope.splitRequest = SplitRequest(gate.makeSplitter(sql), number: number, options: options, delaysSwitchover: delaysSwitchover)
+        runNextStatement()
+    }
 
     /// Ends the request, unless it has more statements and this one has succeeded.
     func statementAnswered() {

@@ -197,6 +197,17 @@ extension LongTier {
             }
         }
 
+        @Test func `a switchover waits for the whole request that a node of the former release has forwarded`() throws {
+            try Cluster.runWithSchema(["CREATE TABLE t (i INT PRIMARY KEY)"]) { cluster in
+                let session = try FrameClient(cluster.master)
+                try session.send([13] + "SET @i = 1; INSERT INTO d.t VALUES (@i); SELECT SLEEP(3); INSERT INTO d.t VALUES (@i + 1)".utf8)
+                try waitUntil("the request runs") { try cluster.master.root("SHOW PROCESSLIST").contains("User sleep") }
+                try cluster.switchOver(to: cluster.slave(1))
+                #expect(try session.error() == nil)
+                #expect(try Driver(cluster.slave(1)).run("SELECT i FROM d.t") == ["1", "2"])
+            }
+        }
+
         @Test func `a statement on the direct path is listed and can be killed, and its transaction goes on`() throws {
             try run { cluster in
                 let (holder, session) = (try FrameClient(cluster.master), try FrameClient(cluster.master))
