@@ -106,7 +106,7 @@ package struct SchemaObject: Sendable {
     package static func definitionsSQL(_ scope: SchemaScope, _ tables: [TableDescription]) -> [String] {
         let inherited: SchemaTraits = [.readsLastValue, .leavesMoreThanVariables]
         let triggers: String = """
-            SELECT EVENT_OBJECT_SCHEMA, EVENT_OBJECT_TABLE, \(fields("ACTION_STATEMENT", inherited)), TRIGGER_NAME, EVENT_MANIPULATION \
+            SELECT EVENT_OBJECT_SCHEMA, EVENT_OBJECT_TABLE, \(fields("ACTION_STATEMENT", inherited)), TRIGGER_NAME \
             FROM information_schema.TRIGGERS WHERE \(condition(scope, "EVENT_OBJECT_SCHEMA", "EVENT_OBJECT_TABLE"))
             """
         let views: String = """
@@ -131,7 +131,7 @@ package struct SchemaObject: Sendable {
             for trigger in rows[0][table.name, default: []] {
                 object.addDefinition(trigger)
                 object.triggerNames.append(trigger[4] ?? "")
-                object.traits.formUnion(trigger[5] == "INSERT" ? [.hasTrigger, .hasInsertTrigger] : .hasTrigger)
+                object.traits.insert(.hasTrigger)
             }
             for column in rows[1][table.name, default: []].map(TableDescription.Column.init) {
                 object.mentions.append(Mentions(definition: column.defaultExpression, in: table.name.database))

@@ -22,7 +22,6 @@ package struct SchemaTraits: OptionSet, Hashable, Sendable {
     package static let memory: SchemaTraits = SchemaTraits(bit: 9)
     package static let versioned: SchemaTraits = SchemaTraits(bit: 10)
     package static let hasTrigger: SchemaTraits = SchemaTraits(bit: 11)
-    package static let hasInsertTrigger: SchemaTraits = SchemaTraits(bit: 12)
     /// A column's default calls `NEXTVAL()`.
     package static let drawsByDefault: SchemaTraits = SchemaTraits(bit: 13)
     package static let readsLastValue: SchemaTraits = SchemaTraits(bit: 14)

@@ -47,7 +47,7 @@ final class DDLAttempts: ResultSink {
     /// Returns nil unless the statement is DDL on existing tables, and nothing else is sent with it.
     init?(_ local: LocalStatement, _ lease: ConnectionLease, _ stream: ReplyStream, _ scope: SessionScope, mode: LexicalMode) {
         let database: String = String(decoding: lease.connection.session.database ?? [], as: UTF8.self)
-        guard !local.runsUnderLock, local.unpinSQL == nil, local.transactionIDPlan == nil, local.classification.statementCount == 1,
+        guard !local.runsUnderLock, local.unpinSQL == nil, local.transactionIDPlan == nil,
             local.classification.sessionFacts.contains(.implicitlyCommits), let ddl = TableDDL(local.statement.sql, database: database, mode: mode)
         else { return nil }
         statement = local.statement

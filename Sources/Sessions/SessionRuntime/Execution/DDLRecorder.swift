@@ -92,7 +92,7 @@ struct DDLRecorder {
         guard statement.classification.classes.isDisjoint(with: Self.definingClasses) else {
             let kind: Classification = statement.classification
             let isTemporary: Bool = kind.sessionFacts.intersection([.temporaryTable, .implicitlyCommits]) == .temporaryTable
-            return done(!isTemporary || kind.statementCount > 1 || kind.mayRunProgram)
+            return done(!isTemporary || kind.mayRunProgram)
         }
         // The text of an EXECUTE does not name the routine.
         guard !statement.classification.sessionFacts.contains(.executesPrepared) else { return done(true) }

@@ -39,7 +39,7 @@ struct LocalStatement {
         self.statement = statement
         self.replies = replies
         self.onOutcome = done
-        mayRetry = statement.classification.statementClass == .read && statement.classification.statementCount == 1
+        mayRetry = statement.classification.statementClass == .read
     }
 
     var classification: Classification { _read { yield statement.classification } }

@@ -74,7 +74,7 @@ struct StatementRunner {
     /// Finds out first whether the routine may leave state, because a session keeps its connection only then.
     private func call(_ statement: LocalStatement, _ lease: ConnectionLease) {
         let kind = statement.classification
-        guard kind.statementCount == 1, !scope.localPins.contains(.assignedVariables),
+        guard !scope.localPins.contains(.assignedVariables),
             kind.sessionFacts.isSubset(of: [.callsRoutine, .callsFunction, .readsLastInsertID, .readsConnectionID]),
             SQLText.firstWords(1, of: statement.statement.sql) == "CALL"
         else { return substituteAndExecute(statement, lease) }
@@ -598,9 +598,8 @@ struct StatementRunner {
     }
 
     private func handleReadOnlyError(_ statement: LocalStatement, _ stream: ReplyStream, _ lease: ConnectionLease) {
-        // Part of a multi-statement request or a procedure may have taken effect.
-        let isSingle =
-            statement.classification.statementCount == 1 && !statement.classification.sessionFacts.contains(.callsRoutine) && stream.gtid == nil
+        // Part of a procedure may have taken effect.
+        let isSingle = !statement.classification.sessionFacts.contains(.callsRoutine) && stream.gtid == nil
         let mayBeRerouted = statement.mayBeRerouted && isSingle && !scope.localState.inTransaction && !stream.hasSentToClient
         recordEffects(of: statement, on: lease.connection)
         connections.pinOrReleaseConnection()
