@@ -1,10 +1,10 @@
-"""The oracle `ddl`: DDL among open transactions must answer as on a stock server, although the master runs it in attempts."""
+"""The oracle `ddl`: DDL among open transactions must answer as on a stock server, although the master lets a probe wait for its locks first."""
 
 import contextlib
 import time
 from collections import Counter
 from collections.abc import Callable
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import Future, ThreadPoolExecutor
 from functools import partial
 from random import Random
 
@@ -49,9 +49,10 @@ class Step:
         self.is_prepared = dice.random() < 0.3
         # The transaction ends during an attempt, or between two.
         self.delay = dice.uniform(0, 1.1)
+        self.stock_waits = Future[bool]()
 
-    def run(self, client: Callable[[], Client], watcher: Client) -> tuple[str, bool]:
-        """Returns the reply with its warnings, and whether the statement has waited."""
+    def run(self, client: Callable[[], Client], watcher: Client, is_stock: bool) -> str:
+        """Returns the reply with its warnings."""
         with client() as holder, client() as migration, ThreadPoolExecutor() as pool:
             for sql in [sql for table in TABLES for sql in creation(table)] + ["BEGIN", self.held]:
                 holder.run(sql)
@@ -62,7 +63,12 @@ class Step:
             result = pool.submit(lambda: migration.execute(self.ddl, []) if self.is_prepared else migration.run(self.ddl))
             waiting = "SELECT 1 FROM information_schema.processlist WHERE state LIKE '%metadata lock'"
             wait("the statement waits or ends", lambda: result.done() or watcher.rows(waiting), interval=0.005)
-            if has_waited := not result.done():
+            if is_stock:
+                self.stock_waits.set_result(not result.done())
+            if not self.stock_waits.result(60):
+                # The probe also waits for DDL that the server refuses at once. The reply must be the same when the wait ends.
+                holder.rows("ROLLBACK")
+            elif not result.done():
                 time.sleep(self.delay)
                 if self.ending == "kill":
                     with client() as killer:
@@ -71,7 +77,7 @@ class Step:
                     holder.rows(self.ending)
             reply = result.result(60)
             holder.run("ROLLBACK")
-            return f"{reply}; {migration.run('SHOW WARNINGS LIMIT 9').rows}", has_waited
+            return f"{reply}; {migration.run('SHOW WARNINGS LIMIT 9').rows}"
 
 
 def run(binary: str, seed: int) -> str:
@@ -85,11 +91,11 @@ def run(binary: str, seed: int) -> str:
         for _ in range(STEPS):
             step, node = Step(dice), dice.choice([master, gateway])
             with ThreadPoolExecutor() as pool:
-                stock = pool.submit(step.run, lambda: Client(plain, "d"), stock_watcher)
-                found, _ = step.run(partial(connect, node, "d"), watcher)
-            expected, has_waited = stock.result()
+                stock = pool.submit(step.run, lambda: Client(plain, "d"), stock_watcher, is_stock=True)
+                found = step.run(partial(connect, node, "d"), watcher, is_stock=False)
+            expected = stock.result()
             require(found == expected, f"node {node.number}, {vars(step)}: {found} instead of {expected}")
-            counts[step.ending if has_waited else "free"] += 1
+            counts[step.ending if step.stock_waits.result() else "free"] += 1
         bed.catch_up()
         for node in bed.nodes:
             different = differences(contents_at(plain, "d"), contents_at(database_socket(node), "d"))
