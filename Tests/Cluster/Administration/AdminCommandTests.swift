@@ -79,11 +79,12 @@ extension ClusterTier {
                 try cluster.master.connect().ok("SET GLOBAL max_connect_errors = 555")
                 #expect(try succeed("settings \(node) --json") == "{\"settings\":{\"max_connect_errors\":555}}\n")
                 let report = ddbnode("doctor \(node) --output \(bundle)")
-                let fixes = report.output.matches(of: /Fix: (ALTER TABLE .*);/).map { String($0.1) }
+                let fixes = report.output.matches(of: /Fix: ((?:ALTER TABLE|LOCK TABLES) .*);/).map { String($0.1) }
                 #expect(report.code == 1 && fixes.count == 2, "\(report.output)")
                 let text = try #require(Files.text(bundle))
                 #expect(text.contains("`d`.`no key`") && text.contains("disk.fsync_us") && !text.contains("private-"))
-                for fix in fixes { try cluster.master.connect().ok(fix) }
+                let client = try cluster.master.connect()
+                for step in fixes.flatMap({ $0.split(separator: "; ") }) { try client.ok(String(step)) }
                 try cluster.master.connect().ok("INSERT INTO d.`no key` VALUES ('two columns', 2)")
                 #expect(!ddbnode("doctor \(node) --json").output.contains("ALTER TABLE"))
                 try cluster.requireSameEverywhere()

@@ -66,9 +66,9 @@ package enum SequenceMarks {
 
     private static func literals(_ name: ObjectName) -> String { "\(Quoting.stringLiteral(name.database)), \(Quoting.stringLiteral(name.name))" }
 
-    /// The server ignores a mark that the sequence has passed.
+    /// The server ignores a mark that the sequence has passed. `DO` would hide an error.
     package static func advanceSQL(_ sequence: ObjectName, to mark: SequenceMark) -> String {
-        "DO SETVAL(\(sequence.quoted), \(mark.value), 0, \(mark.round))"
+        "SELECT SETVAL(\(sequence.quoted), \(mark.value), 0, \(mark.round))"
     }
 }
 

@@ -88,7 +88,7 @@ import SchemaCatalog
             query("SELECT \(limit)(CAST(\(function)(\(value)) AS DECIMAL(20)) + \(cached), \(end)) FROM \(table) WHERE \(condition)") {
                 guard let last = $0.first?[0] else { return next([]) }
                 log.notice("a sequence is advanced past the values of a column that draws from it", ["sequence": "\(sequence)", "table": table])
-                query("DO SETVAL(\(sequence), \(last))", next)
+                query("SELECT SETVAL(\(sequence), \(last))", next)
             }
         }
     }
