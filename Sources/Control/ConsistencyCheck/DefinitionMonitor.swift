@@ -55,11 +55,26 @@ import TableChecksums
         forgetOwnDifferences()
         let statuses: [NodeStatus] = verifier.delegate.nodes()
         for id in members.map(\.id) {
-            let slave: SlaveDefinitions = slaves[id] ?? SlaveDefinitions(id, context, verifier) { [weak self] in await self?.replicateGrants($0) }
+            let slave: SlaveDefinitions = slaves[id] ?? makeSlave(id)
             slaves[id] = slave
             slave.tick(statuses.first { $0.id == id }, reportedCursor: profiles[id]?.definitionCursor)
         }
         reportUnloggedChanges(profiles)
+    }
+
+    private func makeSlave(_ id: NodeID) -> SlaveDefinitions {
+        SlaveDefinitions(
+            id, context, verifier, repairRoutineGrants: { [weak self] in await self?.replicateGrants($0) },
+            onCompared: { [weak self] in self?.settleIfAllAreEqual() })
+    }
+
+    /// Each node remembers this point, so that the next master need not compare everything.
+    private func settleIfAllAreEqual() {
+        let known: KnownDifferences = verifier.knownDifferences
+        guard !slaves.isEmpty, slaves.allSatisfy({ $0.value.isCompared && known.definitions(on: $0.key).isEmpty }) else { return }
+        let changes: DefinitionChanges = context.database.schema.shared.definitionChanges
+        changes.settle(at: changes.cursor)
+        for slave in slaves.values { slave.settle() }
     }
 
     /// The master is the reference, even if it was known to differ before its election.

@@ -17,9 +17,13 @@ import TableChecksums
     private unowned let verifier: Verifier
     private let repairRoutineGrants: @LoopActor (_ accounts: [String]) async -> Void
 
+    private let onCompared: @LoopActor () -> Void
     private var queue: ComparisonQueue = ComparisonQueue()
     private var masterCursor: DefinitionCursor?
     private var slaveCursor: DefinitionCursor?
+    /// The slave's cursor when all members were last found equal, and the one that it has been told of.
+    private var settledCursor: DefinitionCursor?
+    private var sentSettledCursor: DefinitionCursor?
     /// The differences of definitions that the slave has last been sent.
     private var sentDifferences: KnownDifferences?
     /// The accounts whose privileges on routines were replicated, and have not been found equal since.
@@ -29,18 +33,31 @@ import TableChecksums
     private var status: NodeStatus?
     private var peer: VerifyPeer?
 
-    init(_ id: NodeID, _ context: NodeContext, _ verifier: Verifier, repairRoutineGrants: @escaping @LoopActor ([String]) async -> Void) {
+    init(
+        _ id: NodeID, _ context: NodeContext, _ verifier: Verifier, repairRoutineGrants: @escaping @LoopActor ([String]) async -> Void,
+        onCompared: @escaping @LoopActor () -> Void
+    ) {
         self.id = id
         self.context = context
         self.verifier = verifier
         self.repairRoutineGrants = repairRoutineGrants
+        self.onCompared = onCompared
+        masterCursor = context.database.schema.shared.definitionChanges.settledCursor
+        // A difference from the former master may be none from this one.
+        add(verifier.knownDifferences.definitions(on: id).map(\.scope))
     }
 
+    /// Whether nothing is left to compare, or to tell the slave.
+    var isCurrent: Bool { isCompared && settledCursor == sentSettledCursor }
+
     /// Whether nothing is known to await a comparison.
-    var isCurrent: Bool {
+    var isCompared: Bool {
         let hasAllChanges: Bool = slaveCursor != nil && masterCursor == context.database.schema.shared.definitionChanges.cursor
         return hasAllChanges && queue.isEmpty && peer == nil && status != nil
     }
+
+    /// Call this when all members are equal.
+    func settle() { settledCursor = slaveCursor }
 
     /// Call this once a second.
     ///
@@ -49,7 +66,9 @@ import TableChecksums
         addMasterChanges()
         status = reported?.state.isReplicating == true && reportedCursor != nil ? reported : nil
         guard let status else { return stop() }
-        let hasNews: Bool = reportedCursor != slaveCursor?.description || sentDifferences != verifier.knownDifferences.ofDefinitions
+        let hasNews: Bool =
+            reportedCursor != slaveCursor?.description || sentDifferences != verifier.knownDifferences.ofDefinitions
+            || settledCursor != sentSettledCursor
         guard peer == nil, hasNews || queue.hasWork(applied: status.appliedPosition.sequence, nowMs: EventLoop.nowMs()) else { return }
         let peer: VerifyPeer = VerifyPeer(context, id, status.address)
         self.peer = peer
@@ -58,7 +77,9 @@ import TableChecksums
                 context.log.debug("the comparison of definitions is interrupted", ["node": "\(id)", "why": error.explanation])
             }
             peer.close()
-            if self.peer === peer { self.peer = nil }
+            guard self.peer === peer else { return }
+            self.peer = nil
+            onCompared()
         }
     }
 
@@ -107,6 +128,10 @@ import TableChecksums
             // A verification that release 0.4.0 coordinates clears these entries without comparing them.
             add(Set(sentDifferences?.definitions(on: id) ?? []).subtracting(known.definitions(on: id)).map(\.scope))
             sentDifferences = known
+        }
+        if let cursor = settledCursor, cursor != sentSettledCursor {
+            _ = try await slave.answer(.settle(at: cursor))
+            sentSettledCursor = cursor
         }
         let reply: DefinitionReply = try await slave.answer(.changes(after: slaveCursor))
         slaveCursor = reply.cursor

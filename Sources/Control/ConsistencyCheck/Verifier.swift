@@ -102,7 +102,8 @@ package import Telemetry
         let changes: DefinitionChanges = context.database.schema.shared.definitionChanges
         var reply: DefinitionReply = DefinitionReply(cursor: changes.cursor)
         switch request {
-        case .changes(let cursor): (reply.changedScopes, reply.cursor) = changes.changes(after: cursor)
+        case .changes(let cursor): (reply.changedScopes, reply.cursor) = changes.changes(after: cursor ?? changes.settledCursor)
+        case .settle(let cursor): changes.settle(at: cursor)
         case .read(let start, let isPortable, let sequence): return try await definitionReader.read(start, isPortable: isPortable, atLeast: sequence)
         case .readReference(let start, let isPortable): return try await definitionReader.readReference(start, isPortable: isPortable)
         case .change(let scope, let cursor): reply.changedScopes = changes.hasChanged(scope, after: cursor) ? [scope] : []

@@ -9,23 +9,26 @@ struct Damage: Sendable, CustomTestStringConvertible {
     let onSlave: String
     /// What the slave can't apply then.
     let onMaster: String
-    let error: Int
+    let detail: String
+    var event = "can't apply what its master could"
 
     static let all = [
         Damage(
             testDescription: "a row that is updated is gone", onSlave: "SET sql_log_bin=0; DELETE FROM d.t WHERE id = 1",
-            onMaster: "UPDATE d.t SET v = 9 WHERE id = 1", error: 1032),
+            onMaster: "UPDATE d.t SET v = 9 WHERE id = 1", detail: "error_number=1032"),
         Damage(
             testDescription: "a row is there already", onSlave: "SET sql_log_bin=0; INSERT INTO d.t VALUES (987654321, 55)",
-            onMaster: "INSERT INTO d.t VALUES (987654321, 5)", error: 1062),
+            onMaster: "INSERT INTO d.t VALUES (987654321, 5)", detail: "error_number=1062"),
         Damage(
-            testDescription: "a table is gone", onSlave: "SET sql_log_bin=0; DROP TABLE d.t", onMaster: "INSERT INTO d.t VALUES (5, 5)", error: 1146),
+            testDescription: "a table is gone", onSlave: "SET sql_log_bin=0; DROP TABLE d.t", onMaster: "INSERT INTO d.t VALUES (5, 5)",
+            detail: "error_number=1146"),
         Damage(
             testDescription: "a definition does not fit", onSlave: "SET sql_log_bin=0; ALTER TABLE d.t DROP COLUMN v",
-            onMaster: "ALTER TABLE d.t MODIFY COLUMN v BIGINT DEFAULT 987654321", error: 1054),
+            onMaster: "ALTER TABLE d.t MODIFY COLUMN v BIGINT DEFAULT 987654321", detail: "error_number=1054"),
         Damage(
             testDescription: "a column has another type", onSlave: "SET sql_log_bin=0; ALTER TABLE d.t MODIFY COLUMN v VARCHAR(20)",
-            onMaster: "INSERT INTO d.t VALUES (5, 5)", error: 1677),
+            onMaster: "INSERT INTO d.t VALUES (5, 5)", detail: "column v of table d.t is varchar, but int in the logged rows",
+            event: "a table has another shape than the master's rows"),
     ]
 }
 
@@ -65,9 +68,9 @@ extension ClusterTier {
                 try waitUntil("it is rebuilt") { try slave.status("rebuilds") == "1" }
                 try client.ok("INSERT INTO d.t VALUES (6, 6)")
                 try cluster.requireSameEverywhere()
-                #expect(slave.logs("can't apply what its master could") && slave.logs("error_number=\(damage.error)"))
+                #expect(slave.logs(damage.event) && slave.logs(damage.detail))
                 let record = try #require(Files.text(slave.data + "/audit.log"))
-                #expect(record.contains("can't apply what its master could"))
+                #expect(record.contains(damage.event))
                 #expect(!(slave.logText + record).contains("987654321"), "a value, which could be a password")
                 try waitUntil("it is well") { try slave.status("health").contains("All is well") }
                 #expect(try slave.status("applier") == "running")

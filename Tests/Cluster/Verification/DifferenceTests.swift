@@ -118,6 +118,21 @@ extension ClusterTier {
             }
         }
 
+        @Test func `the next master finds a difference that the former one has not seen`() throws {
+            try Cluster.runWithSchema(Self.schema) { cluster in
+                try waitUntil("all vote") { try cluster.nodes.allSatisfy { try $0.status("members") == "1=voter 2=voter 3=voter" } }
+                try waitUntilCompared(cluster)
+                try cluster.master.hold()
+                try cluster.master.root("SET sql_log_bin = 0; ALTER TABLE d.customer COMMENT 'on the former master'")
+                try cluster.slave(1).root("SET sql_log_bin = 0; DROP PROCEDURE d.p")
+                cluster.master.kill()
+                let next = try cluster.waitForLeader()
+                try waitUntil("the procedure is reported", within: 10) { next.health?.contains("procedure d.p") == true }
+                try cluster.master.launch()
+                try waitUntil("the table is reported", within: 60) { next.health?.contains("table d.customer") == true }
+            }
+        }
+
         @Test func `DDL that gives each node other rows is followed by a comparison of that table`() throws {
             let schema = [
                 "CREATE TABLE t (id INT PRIMARY KEY)", "INSERT INTO t VALUES (1)",

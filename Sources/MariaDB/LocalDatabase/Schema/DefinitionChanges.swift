@@ -10,6 +10,7 @@ package final class DefinitionChanges: Sendable {
         var numbers: [DefinitionScope: Int] = [:]
         /// The changes up to this number are no longer known one by one.
         var forgottenNumber: Int = 0
+        var settledCursor: DefinitionCursor?
     }
 
     private static let scopeCountMax: Int = 20_000
@@ -20,6 +21,11 @@ package final class DefinitionChanges: Sendable {
 
     /// It changes with each record, and with each start of the database.
     package var cursor: DefinitionCursor { state.withLock { DefinitionCursor(run: $0.run, number: $0.lastNumber) } }
+
+    /// The last point at which all members were found equal. A new master compares only what has changed since.
+    package var settledCursor: DefinitionCursor? { state.withLock { $0.settledCursor } }
+
+    package func settle(at cursor: DefinitionCursor) { state.withLock { $0.settledCursor = cursor } }
 
     package func record(_ scopes: [DefinitionScope]) {
         state.withLock { state in

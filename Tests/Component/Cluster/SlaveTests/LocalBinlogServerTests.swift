@@ -33,6 +33,11 @@ struct LocalBinlogServerTests {
                 let relay = try LocalBinlogServer(loop, NodeLog(level: .critical, json: false), journal, window)
                 window.sequenceLimit = .max
                 journal.onGrew = { window.update() }
+                // No test alters a table on the replica alone.
+                relay.onShapeCheck = { check in
+                    window.shapeApproval = ShapeApproval(gtid: check.gtid, stamps: check.shapes.reduce(into: [:]) { $0.updateValue(nil, forKey: $1) })
+                    loop.after(milliseconds: 0) { window.onOpened() }
+                }
                 return relay
             }
         }
