@@ -17,6 +17,8 @@ from .workload import XID, Channel, WorkloadGenerator
 
 SCRIPTS, STEPS_MIN = 6, 120
 DATABASE = "script"
+# NO_GOOD_INDEX_USED and NO_INDEX_USED depend on statistics, which InnoDB updates in the background.
+IGNORED_FLAGS = MORE_RESULTS | 16 | 32
 
 
 def generate(dice: Random, number: int) -> list[str]:
@@ -24,12 +26,14 @@ def generate(dice: Random, number: int) -> list[str]:
     schema = SchemaGenerator(dice, profile, prefix=ascii_lowercase[number]).generate()
     steps = WorkloadGenerator(dice, schema, profile).session(STEPS_MIN)
     workload = [step.sql.replace(XID, f"'{DATABASE}'") for step in steps if step.channel is Channel.TEXT]
+    if any("LASTVAL" in sql for sql in workload):
+        # Without a NEXTVAL() of its own, a session may get an error for LASTVAL(), depending on the connections that it was given.
+        workload.insert(0, "SELECT NEXTVAL(tickets)")
     return [f"CREATE DATABASE {DATABASE}", f"USE {DATABASE}", *schema.statements, *workload]
 
 
 def results(replies: list[Reply]) -> list[str]:
-    """Lists every result without the flag that announces the next one."""
-    return [masked(replace(result, status=result.status & ~MORE_RESULTS, earlier=())) for reply in replies for result in reply.results]
+    return [masked(replace(result, status=result.status & ~IGNORED_FLAGS, earlier=())) for reply in replies for result in reply.results]
 
 
 def send_together(client: Client, statements: list[str], single: list[Reply]) -> None:

@@ -8,6 +8,5 @@ export PYTHONPATH=$root/Tests:$root/Tests/Support
 case " $* " in *" --help "* | *" -h "*) exec python3 -B "$root/Tests/EndToEnd/Upgrade/upgrade.py" --help ;; esac
 packages+=(python3 git)
 install_packages >&2
-case " $* " in *" --build "*) DDBNODE='' exec python3 -B "$root/Tests/EndToEnd/Upgrade/upgrade.py" "$@" ;; esac
 if [ -n "${DDBNODE:-}" ]; then binary=$DDBNODE; else build_release >&2; fi
 DDBNODE=$binary exec python3 -B "$root/Tests/EndToEnd/Upgrade/upgrade.py" "$@"

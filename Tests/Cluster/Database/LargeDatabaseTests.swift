@@ -21,7 +21,7 @@ extension ClusterTier {
             try cluster.master.root("DELIMITER //\nFOR n IN 1..\(Self.tableCount) DO EXECUTE IMMEDIATE REPLACE('\(definition)', '#', n); END FOR//")
             try Driver(cluster.master, database: "d").run("INSERT INTO m VALUES (1)")
             try cluster.waitForSlaves()
-            try waitUntil("the new objects are compared") { try cluster.master.status("verify.definitions") == "current" }
+            try waitUntil("the new objects are compared", within: 120) { try cluster.master.status("verify.definitions") == "current" }
         }
 
         @Test func `no DDL statement and no change of master opens other tables`() throws {

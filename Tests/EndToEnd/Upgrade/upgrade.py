@@ -487,7 +487,6 @@ def record(commit: str) -> None:
 def main() -> None:
     parser = argparse.ArgumentParser(prog="scripts/test/upgrade.sh", description=__doc__)
     parser.add_argument("--record", metavar="COMMIT", help="write the golden files of that commit instead")
-    parser.add_argument("--build", action="store_true", help="only build the releases that are not in the cache yet")
     parser.add_argument("releases", nargs="?", choices=["latest", "all"], default="all", help="the releases to test against; all by default")
     arguments = parser.parse_args()
     new = os.environ["DDBNODE"]
@@ -495,9 +494,6 @@ def main() -> None:
         record(arguments.record)
         return
     for commit in [LATEST] if arguments.releases == "latest" else reversed(RELEASES):
-        if arguments.build:
-            release_binary(commit)
-            continue
         if commit in PROTOCOLS:
             follow_manual(commit, new)
             roll_forward(commit, new)
