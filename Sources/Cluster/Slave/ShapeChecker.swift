@@ -56,14 +56,14 @@ import SystemIO
         var remaining: ArraySlice<TableShape> = check.shapes[...]
         while let shape = remaining.first, !Task.isCancelled {
             guard let table = try? await context.database.shapes.readTable(of: shape) else {
-                await sleep(milliseconds: Self.retryMs)
+                await context.loop.sleep(milliseconds: Self.retryMs)
                 continue
             }
             if let difference = shape.difference(from: table.columns) {
                 // A snapshot must be later than the last transaction that the database can apply.
                 await awaitApplied(check.gtid.sequence - 1)
                 report(difference, of: shape.name)
-                await sleep(milliseconds: Self.recheckMs)
+                await context.loop.sleep(milliseconds: Self.recheckMs)
                 continue
             }
             if !table.columns.isEmpty { stamps.updateValue(table.stamp, forKey: shape) }
@@ -80,17 +80,8 @@ import SystemIO
     }
 
     private func awaitApplied(_ sequence: UInt64) async {
-        let position: Position = Position(GTID(domain: 0, server: 0, sequence: sequence))
-        while context.appliedPosition.value.sequence < sequence, !Task.isCancelled {
-            await withCheckedContinuation { (waiter: CheckedContinuation<Void, Never>) in
-                _ = context.appliedPosition.wait(for: position, milliseconds: Self.waitMs, on: context.loop) { _ in waiter.resume() }
-            }
-        }
-    }
-
-    private func sleep(milliseconds: Int) async {
-        await withCheckedContinuation { (waiter: CheckedContinuation<Void, Never>) in
-            context.loop.after(milliseconds: milliseconds) { waiter.resume() }
+        while !Task.isCancelled {
+            if await context.appliedPosition.reaches(sequence: sequence, withinMs: Self.waitMs, on: context.loop) { return }
         }
     }
 }

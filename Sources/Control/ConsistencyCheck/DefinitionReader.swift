@@ -36,7 +36,9 @@ import TableChecksums
     private var changes: DefinitionChanges { context.database.schema.shared.definitionChanges }
 
     func read(_ start: DefinitionPage.Start, isPortable: Bool, atLeast sequence: UInt64) async throws(VerifyError) -> DefinitionReply {
-        try await awaitApplied(sequence)
+        guard await context.appliedPosition.reaches(sequence: sequence, withinMs: Self.catchUpMsMax, on: context.loop) else {
+            throw .catchUpTimedOut("it has not applied transaction \(sequence) yet")
+        }
         var reply: DefinitionReply = DefinitionReply(cursor: changes.cursor)
         do throws(DatabaseError) { reply.page = try await readPage(start, isPortable: isPortable) } catch { throw Self.failure(error) }
         return reply
@@ -59,14 +61,6 @@ import TableChecksums
     private static func failure(_ error: DatabaseError) -> VerifyError {
         if error.lostConnection { return .nodeLost("its database: \(error)") }
         return error.number == lockedError ? .schemaChanged(error.messageText) : .failed(ServerMessageRedactor.withoutValues("\(error)"))
-    }
-
-    private func awaitApplied(_ sequence: UInt64) async throws(VerifyError) {
-        guard context.appliedPosition.value.sequence < sequence else { return }
-        let answer: OneShotResult<Bool> = OneShotResult()
-        let position: Position = Position(GTID(domain: 0, server: 0, sequence: sequence))
-        _ = context.appliedPosition.wait(for: position, milliseconds: Self.catchUpMsMax, on: context.loop) { answer.resolve(.success($0)) }
-        guard try await answer.value() else { throw .catchUpTimedOut("it has not applied transaction \(sequence) yet") }
     }
 
     // MARK: Pages

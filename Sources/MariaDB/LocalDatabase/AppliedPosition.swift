@@ -195,6 +195,15 @@ package final class AppliedPosition: Sendable {
         return wait
     }
 
+    /// Returns whether the transaction with this sequence number is applied within the time.
+    @LoopActor package func reaches(sequence: UInt64, withinMs milliseconds: Int, on loop: EventLoop) async -> Bool {
+        let position: Position = Position(GTID(domain: 0, server: 0, sequence: sequence))
+        guard value.sequence < sequence else { return true }
+        return await withCheckedContinuation { waiter in
+            _ = wait(for: position, milliseconds: milliseconds, on: loop) { waiter.resume(returning: $0) }
+        }
+    }
+
     private func removeWaiter(_ number: UInt64) { state.withLock { $0.waiters.removeAll { $0.id == number } } }
 
     /// Cancels a wait without calling its `done`.

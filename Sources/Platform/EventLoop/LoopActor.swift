@@ -55,3 +55,10 @@ package final class LoopExecutor: SerialExecutor {
         return withoutActuallyEscaping(body) { unsafeBitCast($0, to: (() -> T).self)() }
     }
 }
+
+extension EventLoop {
+    /// Suspends a task of the node's loop. Cancelling the task does not end the sleep.
+    @LoopActor package func sleep(milliseconds: Int) async {
+        await withCheckedContinuation { (waiter: CheckedContinuation<Void, Never>) in after(milliseconds: milliseconds) { waiter.resume() } }
+    }
+}
