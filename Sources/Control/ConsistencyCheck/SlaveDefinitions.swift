@@ -11,6 +11,7 @@ import TableChecksums
     /// A page that fails for a reason other than DDL is tried again this rarely.
     private static let failureRetryMs: Int = 60_000
     private static let restMsMax: Int = 1000
+    private static let newsIntervalMs: Int = 250
 
     private let id: NodeID
     private let context: NodeContext
@@ -104,8 +105,12 @@ import TableChecksums
     private func work(with peer: VerifyPeer) async throws(VerifyError) {
         try await peer.connect()
         let comparison: DefinitionComparison = DefinitionComparison(master: verifier, slave: peer)
+        var newsDueMs: Int = .min
         repeat {
-            try await exchangeNews(with: peer)
+            if queue.isEmpty || EventLoop.nowMs() >= newsDueMs {
+                try await exchangeNews(with: peer)
+                newsDueMs = EventLoop.nowMs() + Self.newsIntervalMs
+            }
             let applied: UInt64 = status?.appliedPosition.sequence ?? 0
             guard self.peer === peer, let start = queue.takeNext(applied: applied, nowMs: EventLoop.nowMs()) else { return }
             let beganMs: Int = EventLoop.nowMs()
@@ -117,7 +122,7 @@ import TableChecksums
                 postpone(start, after: error)
                 if case .nodeLost = error { throw error }
             }
-            await rest(milliseconds: min(EventLoop.nowMs() - beganMs, Self.restMsMax))
+            await context.loop.sleep(milliseconds: min(EventLoop.nowMs() - beganMs, Self.restMsMax))
         } while true
     }
 
@@ -166,11 +171,5 @@ import TableChecksums
         queue.add(result.following, sequence: 0)
         let again: [DefinitionPage.Start] = Set(result.unsettled.map(\.scope)).map { DefinitionPage.Start($0) }
         queue.add(again, sequence: context.appliedPosition.value.sequence, notBeforeMs: EventLoop.nowMs() + ComparisonQueue.retryMs)
-    }
-
-    private func rest(milliseconds: Int) async {
-        await withCheckedContinuation { (waiter: CheckedContinuation<Void, Never>) in
-            context.loop.after(milliseconds: milliseconds) { waiter.resume() }
-        }
     }
 }

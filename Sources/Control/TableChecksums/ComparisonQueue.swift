@@ -2,13 +2,16 @@ import SchemaCatalog
 
 /// The pages of definitions that the master still has to compare with one slave.
 ///
-/// Named objects come first, so that a comparison of everything delays no report about the latest DDL.
+/// Named objects come first, so that a comparison of everything delays no report about the latest DDL. The oldest and the newest of them take
+/// turns, so that a long migration delays no report about the DDL before or after it.
 package struct ComparisonQueue: Sendable {
     private struct Item {
         let start: DefinitionPage.Start
         /// The slave must have applied the log up to here, or it would merely be behind.
         let sequence: UInt64
         let notBeforeMs: Int
+
+        func isDue(applied: UInt64, nowMs: Int) -> Bool { sequence <= applied && notBeforeMs <= nowMs }
     }
 
     package static let retryMs: Int = 1000
@@ -17,6 +20,7 @@ package struct ComparisonQueue: Sendable {
     private var narrow: [Item] = []
     private var wide: [Item] = []
     private var queued: Set<DefinitionPage.Start> = []
+    private var takesNewest: Bool = false
 
     package init() {}
 
@@ -36,18 +40,16 @@ package struct ComparisonQueue: Sendable {
     }
 
     package func hasWork(applied: UInt64, nowMs: Int) -> Bool {
-        [narrow, wide].contains { Self.firstDue(in: $0, applied: applied, nowMs: nowMs) != nil }
+        [narrow, wide].joined().contains { $0.isDue(applied: applied, nowMs: nowMs) }
     }
 
     /// - Parameter applied: the sequence number that the slave has applied.
     package mutating func takeNext(applied: UInt64, nowMs: Int) -> DefinitionPage.Start? {
-        let item: Item? =
-            Self.firstDue(in: narrow, applied: applied, nowMs: nowMs).map { narrow.remove(at: $0) }
-            ?? Self.firstDue(in: wide, applied: applied, nowMs: nowMs).map { wide.remove(at: $0) }
-        return item.flatMap { queued.remove($0.start) }
-    }
-
-    private static func firstDue(in items: [Item], applied: UInt64, nowMs: Int) -> Int? {
-        items.firstIndex { $0.sequence <= applied && $0.notBeforeMs <= nowMs }
+        let isDue: (Item) -> Bool = { $0.isDue(applied: applied, nowMs: nowMs) }
+        if let index = takesNewest ? narrow.lastIndex(where: isDue) : narrow.firstIndex(where: isDue) {
+            takesNewest.toggle()
+            return queued.remove(narrow.remove(at: index).start)
+        }
+        return wide.firstIndex(where: isDue).flatMap { queued.remove(wide.remove(at: $0).start) }
     }
 }

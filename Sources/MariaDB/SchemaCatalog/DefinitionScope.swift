@@ -91,7 +91,9 @@ package struct DefinitionScope: Hashable, Codable, Sendable {
                 case .sameUnlessVersioned?: [.versionedRows]
                 case .sameOnEveryNode?, nil: []
                 }
-            return scopes([.tables, .triggers] + rows, objects)
+            // A new table has no triggers.
+            let isNewTable: Bool = statement.effect.verbs == ["create"] && !statement.objects.isEmpty
+            return scopes(isNewTable ? [.tables] : [.tables, .triggers] + rows, objects)
         }
     }
 }

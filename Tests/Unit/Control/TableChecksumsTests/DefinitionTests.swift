@@ -41,6 +41,10 @@ struct DefinitionTests {
         queue.add([one, one], sequence: 5)
         #expect(!queue.hasWork(applied: 0, nowMs: 0))
         #expect((1...3).map { _ in queue.takeNext(applied: 5, nowMs: 0) } == [one, whole, nil])
+
+        let migration = ["a", "b", "c", "d"].map { DefinitionPage.Start(name($0).scope) }
+        queue.add(migration, sequence: 0)
+        #expect(Set((1...2).map { _ in queue.takeNext(applied: 0, nowMs: 0) }) == [migration.first, migration.last])
     }
 
     @Test func `a rewritten table stays pending for a slave that was absent, and after further DDL`() throws {
