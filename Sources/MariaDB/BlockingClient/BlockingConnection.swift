@@ -93,7 +93,13 @@ package final class BlockingConnection: @unchecked Sendable {
 
     package func run(bytes: [UInt8]) throws(OperationFailure) {
         try send(bytes)
+        try discardResult()
+    }
+
+    /// A query can fail after its first rows.
+    private func discardResult() throws(OperationFailure) {
         mysql_free_result(mysql_store_result(handle))
+        if mysql_errno(handle) != 0 { throw lastError }
     }
 
     /// Runs several statements that are separated by semicolons, up to the first that fails.
@@ -103,7 +109,7 @@ package final class BlockingConnection: @unchecked Sendable {
         try run(bytes: sql)
         while mysql_more_results(handle) != 0 {
             guard mysql_next_result(handle) == 0 else { throw lastError }
-            mysql_free_result(mysql_store_result(handle))
+            try discardResult()
         }
     }
 

@@ -136,7 +136,7 @@ struct RestoredObjects {
             try live.run(bytes: tokens.bytes)
             try live.run("INSERT INTO \(staged.quoted) VALUES (\(state.joined(separator: ", ")))")
             if let mark = marks[ObjectName(database: original.database, name: sequence.name)] {
-                _ = try live.rows(SequenceMarks.advanceSQL(ObjectName(database: staged.database, name: staged.table), to: mark))
+                try live.run(SequenceMarks.advanceSQL(ObjectName(database: staged.database, name: staged.table), to: mark))
             }
             try staging.addPlaceholder(forSequence: sequence.name, on: live)
             counts["sequence", default: 0] += 1

@@ -52,7 +52,7 @@ struct StagingArea {
         let temporary: String = makeName().quoted
         try live.run("CREATE SEQUENCE \(temporary) START 1 MINVALUE 1 MAXVALUE 2 NOCACHE COMMENT='\(Self.mark)'")
         // `DO` would turn an error into a warning.
-        _ = try live.rows("SELECT SETVAL(\(temporary), 2)")
+        try live.run("SELECT SETVAL(\(temporary), 2)")
         try live.run("RENAME TABLE \(temporary) TO \(qualified(name).quoted)")
         placeholders.append(qualified(name))
     }
