@@ -17,14 +17,15 @@ package struct EventStatuses {
         /// Whether a client has changed the event on this master, which makes its status newer than any record.
         let isChangedHere: Bool
         let definer: String
-        /// The columns that ALTER EVENT overwrites with the session's values, as assignments.
-        let context: String
+        /// The columns that ALTER EVENT overwrites, as assignments: those that it takes from the session's variables, and the others.
+        let characterSets: String
+        let otherColumns: String
     }
 
     package static let localSQL: String = """
         SELECT db, name, IF(status = 'SLAVESIDE_DISABLED' AND originator <> @@GLOBAL.server_id, NULL, status = 'ENABLED'), definer, \
-        CONCAT_WS(', ', CONCAT('modified=', QUOTE(modified)), CONCAT('character_set_client=', QUOTE(character_set_client)), \
-        CONCAT('collation_connection=', QUOTE(collation_connection)), CONCAT('db_collation=', QUOTE(db_collation))), \
+        CONCAT('character_set_client=', QUOTE(character_set_client), ', collation_connection=', QUOTE(collation_connection)), \
+        CONCAT('modified=', QUOTE(modified), ', db_collation=', QUOTE(db_collation)), \
         originator = @@GLOBAL.server_id FROM mysql.event
         """
     static let recordedSQL: String = "SELECT db, name, enabled FROM ddbnode.events"
@@ -39,20 +40,28 @@ package struct EventStatuses {
     init(local: [[String?]], recorded: [[String?]]) {
         func name(_ row: [String?]) -> Name { Name(database: row[0] ?? "", event: row[1] ?? "") }
         events = local.map {
-            LocalEvent(name: name($0), isEnabled: $0[2].map { $0 == "1" }, isChangedHere: $0[5] == "1", definer: $0[3] ?? "", context: $0[4] ?? "")
+            LocalEvent(
+                name: name($0), isEnabled: $0[2].map { $0 == "1" }, isChangedHere: $0[6] == "1", definer: $0[3] ?? "", characterSets: $0[4] ?? "",
+                otherColumns: $0[5] ?? "")
         }
         self.recorded = Dictionary(recorded.map { (name($0), $0[2] == "1") }) { first, _ in first }
     }
 
-    /// The statements that give the local events their recorded status. They are not written to the binlog.
+    /// The statements that give the local events their recorded status, one for each event. They are not written to the binlog.
+    ///
+    /// The server reads an event's body in the stored character set, so no step changes that. The session gets its own back, also after an error.
     var restoringSQL: [String] {
-        events.flatMap { event -> [String] in
-            guard !event.isChangedHere, let isEnabled = recorded[event.name], isEnabled != event.isEnabled else { return [] }
+        let reset: String = "SET character_set_client=own_client, collation_connection=own_collation"
+        return events.compactMap { event -> String? in
+            guard !event.isChangedHere, let isEnabled = recorded[event.name], isEnabled != event.isEnabled else { return nil }
             let name = "\(Quoting.identifier(event.name.database)).\(Quoting.identifier(event.name.event))"
-            return [
-                "ALTER DEFINER=\(Self.account(event.definer)) EVENT \(name) \(isEnabled ? "ENABLE" : "DISABLE")",
-                "UPDATE mysql.event SET \(event.context) WHERE \(Self.condition(event.name))",
-            ].map { "SET STATEMENT sql_log_bin=0 FOR " + $0 }
+            return """
+                SET STATEMENT sql_log_bin=0 FOR BEGIN NOT ATOMIC DECLARE own_client VARCHAR(64) DEFAULT @@character_set_client; \
+                DECLARE own_collation VARCHAR(64) DEFAULT @@collation_connection; \
+                DECLARE EXIT HANDLER FOR SQLEXCEPTION BEGIN \(reset); RESIGNAL; END; SET \(event.characterSets); \
+                ALTER DEFINER=\(Self.account(event.definer)) EVENT \(name) \(isEnabled ? "ENABLE" : "DISABLE"); \
+                UPDATE mysql.event SET \(event.otherColumns) WHERE \(Self.condition(event.name)); \(reset); END
+                """
         }
     }
 
