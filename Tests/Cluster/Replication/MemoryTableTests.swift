@@ -107,6 +107,33 @@ extension ClusterTier {
             }
         }
 
+        @Test func `a node that dies while it skips row errors is strict again, and verify finds what the skipping has hidden`() throws {
+            try run { cluster in
+                let (client, slave) = (try cluster.master.connect(), cluster.slave(1))
+                try slave.root("SET sql_log_bin=0; DELETE FROM d.`my rows`; DELETE FROM d.kept")
+                for sql in ["BEGIN", "UPDATE d.`my rows` SET v = 8", "UPDATE d.kept SET id = 8", "COMMIT"] { try client.ok(sql) }
+                try cluster.waitForSlaves()
+                try #require(try slave.root("SELECT @@GLOBAL.slave_exec_mode") == "IDEMPOTENT")
+                slave.kill()
+                try slave.launch()
+                try slave.waitUntilServing()
+                try waitUntil("the appliers are strict again") { try slave.root("SELECT @@GLOBAL.slave_exec_mode") == "STRICT" }
+                #expect(try client.run(".verify d.kept").rows.filter { $0[4] == "differs" }.map { $0[2] } == ["2"])
+            }
+        }
+
+        @Test func `a switchover to a slave that has just restarted keeps the rows`() throws {
+            try run { cluster in
+                let (client, slave) = (try cluster.master.connect(), cluster.slave(1))
+                try slave.stop()
+                try slave.launch()
+                let deadline = ContinuousClock.now + .seconds(60)
+                while try client.run(".switchover 2").word("master") != "2" { try #require(ContinuousClock.now < deadline) }
+                try waitUntil("it serves as master") { cluster.leader === slave }
+                try requireEverywhere(["1|1", "2|2"], cluster)
+            }
+        }
+
         @Test func `after a change of master all nodes have what the new one has`() throws {
             try run { cluster in
                 // The rows on a restarted slave show that it has been repaired.

@@ -75,6 +75,11 @@ import SchemaCatalog
         scheduleRound(after: Self.startDelayMs)
     }
 
+    /// Call this while a switchover drains, which waits for a round that has begun. Its target may be a slave that lacks the rows.
+    package func beginDueRound() {
+        if needsAllTables, hasSlaveRestarted, !isRewriting, schema.hasListedTables, isServingMaster() { runRound() }
+    }
+
     private func scheduleRound(after milliseconds: Int) {
         loop.cancel(timer)
         timer = loop.after(milliseconds: milliseconds) { [weak self] in self?.beginRound() }
@@ -83,6 +88,10 @@ import SchemaCatalog
     private func beginRound() {
         guard isServingMaster() else { return }
         guard !isChangingMaster(), !isRewriting else { return scheduleRound(after: Self.startDelayMs) }
+        runRound()
+    }
+
+    private func runRound() {
         isRewriting = true
         schema.afterReading { [self] in
             guard schema.hasListedTables else {

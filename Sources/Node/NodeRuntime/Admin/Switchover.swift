@@ -67,6 +67,7 @@ import SessionRuntime
             guard done != nil else { return }
             activeConnectionIDs = found.map(\.connectionID)
             if elapsedMs >= graceMs, found.allSatisfy(\.isReplayable) { holdsReplayable = true }
+            if !hasHandedOver { database.memoryTables.beginDueRound() }
             let isNodeWriting = database.memoryTables.isRewriting || database.globals.isBusy || node.definitionMonitor.isWriting
             if isOfferDue, activeConnectionIDs.isEmpty, !isNodeWriting, node.roles.current.master?.isFullyCaughtUp(target.id) == true {
                 lastOfferMs = elapsedMs
