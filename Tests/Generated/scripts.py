@@ -32,8 +32,14 @@ def generate(dice: Random, number: int) -> list[str]:
     return [f"CREATE DATABASE {DATABASE}", f"USE {DATABASE}", *schema.statements, *workload]
 
 
+def comparable(result: Reply) -> str:
+    """The generated reads of several rows have no ORDER BY, so their order depends on the statistics too."""
+    rows = tuple(sorted(result.rows, key=lambda row: masked(Reply(rows=(row,)))))
+    return masked(replace(result, rows=rows, status=result.status & ~IGNORED_FLAGS, earlier=()))
+
+
 def results(replies: list[Reply]) -> list[str]:
-    return [masked(replace(result, status=result.status & ~IGNORED_FLAGS, earlier=())) for reply in replies for result in reply.results]
+    return [comparable(result) for reply in replies for result in reply.results]
 
 
 def send_together(client: Client, statements: list[str], single: list[Reply]) -> None:
