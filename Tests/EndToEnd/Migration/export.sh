@@ -35,6 +35,10 @@ refuse 'may lack' ddbnode export --data node3 --yes
 refuse --yes ddbnode export --data node1
 mkdir occupied && touch occupied/file
 refuse 'must be empty' ddbnode export --data node1 --datadir occupied --yes
+# This file makes the last step fail, when the accounts and the tables are gone.
+touch node1/mariadb/ddbnode/stray
+refuse 'run it again' ddbnode export --data node1 --datadir stock --defaults-file my.cnf --yes
+rm node1/mariadb/ddbnode/stray
 ddbnode export --data node1 --datadir stock --defaults-file my.cnf --yes
 refuse 'exported' ddbnode export --data node1 --yes
 refuse 'to a stock server' timeout 60 ddbnode --role master --listen "$node" --data "$work/node1" --no-console

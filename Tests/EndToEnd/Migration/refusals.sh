@@ -54,6 +54,21 @@ expect following import start "${from[@]}"
 wait "$aborter" || true
 import abort --yes >/dev/null
 
+say "an abort that fails halfway"
+import start "${from[@]}" >/dev/null
+stored 1 -e 'BEGIN; SELECT * FROM shop.counter; DO SLEEP(120)' >/dev/null 2>&1 &
+eventually 10 sh -c "mariadb --no-defaults -S node1/mariadb.sock -uroot -e 'SHOW PROCESSLIST' | grep 'User sleep'"
+source_state=$(old -e 'SELECT @@gtid_binlog_state, @@read_only')
+import abort --yes >/dev/null 2>&1 &
+aborter=$!
+eventually 10 sh -c "mariadb --no-defaults -S node1/mariadb.sock -uroot -e 'SHOW PROCESSLIST' | grep 'metadata lock.*DROP'"
+for state in '%metadata lock' 'User sleep'; do
+    stored 1 -e "KILL $(stored 1 -e "SELECT ID FROM information_schema.PROCESSLIST WHERE STATE LIKE '$state'")"
+done
+wait "$aborter" || import abort --yes >/dev/null
+[ "$(new -e "SHOW DATABASES LIKE 'shop'")" = '' ] || fail "the abort left a database"
+[ "$(old -e 'SELECT @@gtid_binlog_state, @@read_only')" = "$source_state" ] || fail "the abort has changed the source"
+
 say "settings and definers that do not move"
 old -e "SET GLOBAL init_connect = 'SET NAMES utf8mb4', autocommit = 0, sql_safe_updates = 1"
 findings=$(import check "${from[@]}")
