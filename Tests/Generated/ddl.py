@@ -17,6 +17,8 @@ from .testbed import connect, database_socket, plain_server, testbed
 STEPS = 40
 TABLES = ["a", "b", "c"]
 ENDINGS = ["COMMIT", "COMMIT", "ROLLBACK", "kill", "lock_wait_timeout", "max_statement_time"]
+# The errors of lock_wait_timeout, of a kill and of max_statement_time.
+INTERRUPTIONS = (1205, 1317, 1969)
 
 
 def creation(table: str) -> list[str]:
@@ -77,7 +79,11 @@ class Step:
                     holder.rows(self.ending)
             reply = result.result(60)
             holder.run("ROLLBACK")
-            return f"{reply}; {migration.run('SHOW WARNINGS LIMIT 9').rows}"
+            conditions = migration.run("SHOW WARNINGS LIMIT 9").rows
+            if reply.error in INTERRUPTIONS:
+                # A server may have copied the rows, with their warnings, before it waits. The node has not sent the statement yet.
+                conditions = tuple(row for row in conditions if row[0] == "Error")
+            return f"{reply}; {conditions}"
 
 
 def run(binary: str, seed: int) -> str:

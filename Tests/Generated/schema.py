@@ -179,7 +179,9 @@ class SchemaGenerator:
         chosen = [column for probability, column in COLUMNS if self.chance(probability, if_relational=2 * probability * ("KEY" in column))]
         # A node refuses to store or index a value that depends on the time zone, and a session without its table would test little.
         kept = "VIRTUAL" if self.profile.is_comparable else "STORED" if len(chosen) % 2 else "VIRTUAL, KEY (day)"
-        chosen = [column.format(kept=kept) for column in chosen]
+        # Without a key, a replica looks for the row by its virtual columns too, which it computes in another time zone.
+        may_depend_on_zone = table.key is not Key.NONE or not self.profile.is_comparable
+        chosen = [column.format(kept=kept) for column in chosen if may_depend_on_zone or "DATE(ts)" not in column]
         table.has_computed_index = any("VIRTUAL, KEY" in column for column in chosen)
         return base + chosen
 

@@ -8,10 +8,13 @@ extension Cluster {
         for attempt in 1...10 {
             let position = try waitForSlaves(within: seconds, at: location)
             let source = leader ?? master
-            let wanted = try Contents(source)
-            let differences = try nodes.flatMap { node in try wanted.differences(Contents(node)).map { "\(node.name): \($0)" } }
-            // A master writes something itself now and then, which may come in between.
-            if !differences.isEmpty, attempt < 10, try source.connect().value("SELECT @@gtid_binlog_pos") != position { continue }
+            let result = Result {
+                let wanted = try Contents(source)
+                return try nodes.flatMap { node in try wanted.differences(Contents(node)).map { "\(node.name): \($0)" } }
+            }
+            // A master writes something itself now and then, which may come in between, and may drop a table that was just listed.
+            if (try? result.get()) != [], attempt < 10, try source.connect().value("SELECT @@gtid_binlog_pos") != position { continue }
+            let differences = try result.get()
             try #require(differences.isEmpty, "\(differences.prefix(10).joined(separator: "\n"))", sourceLocation: location)
             return
         }
