@@ -136,7 +136,7 @@ final class ArchiveReplay {
     }
 
     private func append(_ event: UnsafeRawBufferPointer, type: EventType?) throws(OperationFailure) {
-        if let replacement = skippedTables.replacement(for: event, type: type) {
+        if let replacement = skippedTables.replacement(for: event, type: type) ?? FailedReplacement.drop(replacing: event, checksum: Digests.crc32) {
             replacement.withUnsafeBytes { relayLog.append($0, type: type) }
         } else {
             relayLog.append(event, type: type)

@@ -1,5 +1,6 @@
 """Restores archives with statements that MariaDB does not replay by default."""
 
+import contextlib
 import os
 import re
 from pathlib import Path
@@ -37,6 +38,15 @@ def replace_view_without_chown(nodes: Cluster, node: Node, repository: Path) -> 
     require("ERR 35" in reply, reply)
     archive(node, "INSERT INTO d.t VALUES (1)")
     require(restored_values(nodes, repository) == [["2", "1"]], "the restore lacks the view or the row")
+
+
+def fail_to_replace_table(nodes: Cluster, node: Node, repository: Path) -> None:
+    """The master drops the table and logs the statement with its error, which a permissive replica would not meet."""
+    node.run("CREATE TABLE d.replaced (id INT)")
+    with contextlib.suppress(CheckError):
+        node.run("CREATE OR REPLACE TABLE d.replaced (id INT) KEY_BLOCK_SIZE=3")
+    archive(node, "CREATE TABLE d.replaced SELECT 7 AS n")
+    require(restored_values(nodes, repository, sql="SELECT n FROM d.replaced") == [["7"]], "the restore lacks the new table")
 
 
 def alter_unlogged_table(nodes: Cluster, node: Node, repository: Path) -> None:
@@ -103,6 +113,7 @@ with exit_on_failure("replay"), cluster({}) as found:
     wait("the first base backup is complete", lambda: master.status()["backup.first_restorable"] != "-")
     master.run("CREATE DATABASE d", "CREATE TABLE d.t (id INT PRIMARY KEY)", "CREATE VIEW d.v AS SELECT 1 AS n")
     replace_view_without_chown(found, master, directory)
+    fail_to_replace_table(found, master, directory)
     change_shapes(found, master, directory)
     drop_column_without_log(found, master, directory)
     alter_unlogged_table(found, master, directory)

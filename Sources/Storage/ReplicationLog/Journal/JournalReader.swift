@@ -396,6 +396,7 @@ package final class JournalReader: @unchecked Sendable {
             guard !isSkippingTransaction else { return }
             guard planner != nil else { return appendEvent(event, &out) }
             recordSchemaChanges(event)
+            if let drop = FailedReplacement.drop(replacing: event, checksum: Digests.crc32) { return appendEventArray(drop, &out) }
             splitter.forward(event, nextType: { typeOfEvent(at: end) }, Digests.crc32) { appendEvent($0, &out) }
         }
     }
