@@ -3,6 +3,7 @@ import EventLoop
 import MariaDBConnector
 import MySQLProtocol
 import NodeConfig
+import NodeCore
 import SchemaCatalog
 import SessionMachine
 import StatementGate
@@ -25,7 +26,8 @@ final class DDLAttempts: ResultSink {
 
     private let statement: Statement
     private let tables: [ObjectName]
-    private let isPlain: Bool
+    /// Nil if only the server can keep the statement's time.
+    private let untimed: UntimedDDL?
     private let mayHaveTemporaryTables: Bool
     private let lease: ConnectionLease
     private let stream: ReplyStream
@@ -44,30 +46,39 @@ final class DDLAttempts: ResultSink {
     private var hasTimedOut: Bool = false
     private var timers: [TimerID] = []
 
-    /// Returns nil unless the statement is DDL on existing tables, and nothing else is sent with it.
+    /// Returns nil unless the statement is DDL on existing tables, or an `EXECUTE` of DDL, and nothing else is sent with it.
     init?(_ local: LocalStatement, _ lease: ConnectionLease, _ stream: ReplyStream, _ scope: SessionScope, mode: LexicalMode) {
         let database: String = String(decoding: lease.connection.session.database ?? [], as: UTF8.self)
         guard !local.runsUnderLock, local.unpinSQL == nil, local.transactionIDPlan == nil,
-            local.classification.sessionFacts.contains(.implicitlyCommits), let ddl = TableDDL(local.statement.sql, database: database, mode: mode)
+            local.classification.sessionFacts.contains(.implicitlyCommits)
         else { return nil }
+        let ddl: TableDDL? = TableDDL(local.statement.sql, database: database, mode: mode)
+        untimed = UntimedDDL(local.statement.sql, mode: mode, serverVersion: scope.environment.node.databaseVersion)
+        guard ddl != nil || untimed?.isDynamic == true && Self.definesOnlyTables(local.classification) else { return nil }
         statement = local.statement
-        tables = ddl.tables.map { ObjectName(database: $0.database, name: $0.table ?? "") }
-        isPlain = ddl.isPlain
+        tables = ddl?.tables.map { ObjectName(database: $0.database, name: $0.table ?? "") } ?? []
         self.lease = lease
         self.stream = stream
         environment = scope.environment
         // The probe would wait for this session's own locks.
         let holdsLocks: Bool = !scope.localPins.isDisjoint(with: [.tableLocks, .openHandlers, .backupStage, .backupLock])
         mayHaveTemporaryTables = scope.localPins.mayHaveTemporaryTables
-        if ddl.mayWaitAside, !holdsLocks, environment.settings.session.ddlAttemptMs > 0 { probe = LockProbe(environment) }
+        if ddl?.mayWaitAside == true, !holdsLocks, environment.settings.session.ddlAttemptMs > 0 { probe = LockProbe(environment) }
+    }
+
+    private static func definesOnlyTables(_ kind: Classification) -> Bool {
+        let allowed: StatementClasses = [StatementClasses(.tableDefinition), StatementClasses(.drop), StatementClasses(.session)]
+        return kind.classes.isSubset(of: allowed) && !kind.hasCompoundStatement && !kind.sessionFacts.contains(.callsRoutine)
     }
 
     deinit { order.remove(ObjectIdentifier(self)) }
 
     private var order: DDLOrder { environment.sharedState.ddlOrder }
     private var isBehindAnother: Bool { order.hasEarlier(than: ObjectIdentifier(self)) }
+    private var mayHaveChildren: Bool { tables.isEmpty || !children.isEmpty }
 
     func begin() {
+        guard !tables.isEmpty else { return sendInTurn() }
         order.add(ObjectIdentifier(self), tables: Set(tables.map { $0.quoted.lowercased() }))
         environment.administratorConnection.findChildren(of: tables) { [self] found in
             children = found
@@ -188,7 +199,7 @@ final class DDLAttempts: ResultSink {
             order.hurry(ObjectIdentifier(self))
             return timers = [environment.loop.after(milliseconds: Self.pollMs) { [self] in sendInTurn() }]
         }
-        let needsTimeout: Bool = isPlain && !children.isEmpty && schedule == nil
+        let needsTimeout: Bool = untimed != nil && mayHaveChildren && schedule == nil
         needsTimeout ? readTimeouts { [self] in if !endIfCancelled() { send() } } : send()
     }
 
@@ -197,9 +208,10 @@ final class DDLAttempts: ResultSink {
         precondition(!exchange(&wasSent, with: true), "DDL is sent once")
         var sql: [UInt8] = statement.sql
         timers = [environment.loop.after(milliseconds: Self.queuedAfterMs) { [self] in order.remove(ObjectIdentifier(self)) }]
-        if isPlain, !children.isEmpty, statementMs > 0 {
-            sql.insert(contentsOf: "SET STATEMENT max_statement_time=0 FOR ".utf8, at: 0)
-            let leftMs: Int = max(1, beganMs + statementMs - EventLoop.nowMs())
+        let limitMs: Int = untimed?.ownLimitMs ?? statementMs
+        if let untimed, mayHaveChildren, limitMs > 0 {
+            sql = untimed.sql
+            let leftMs: Int = max(1, beganMs + limitMs - EventLoop.nowMs())
             let timer: TimerID = environment.loop.after(milliseconds: leftMs) { [self] in
                 hasTimedOut = true
                 lease.interrupt()
@@ -219,6 +231,8 @@ final class DDLAttempts: ResultSink {
 
     // MARK: The reply
 
+    func columns(_ columns: [ColumnDefinition]) { stream.columns(columns) }
+    func row(_ row: borrowing ResultRow) { stream.row(row) }
     func progress(_ report: [UInt8]) { stream.progress(report) }
 
     func ended(_ end: ResultEnd) {

@@ -23,9 +23,9 @@ struct TokenBuffer: Sendable {
     init() {}
 
     /// Returns nil if the text cannot be tokenized. Trailing semicolons are left out.
-    init?(_ sql: [UInt8], mode: LexicalMode) {
+    init?(_ sql: [UInt8], mode: LexicalMode, assumedVersion: Int? = nil) {
         let isComplete = sql.withUnsafeBytes { text in
-            var lexer = Lexer(text, mode: mode, assumedVersion: nil)
+            var lexer = Lexer(text, mode: mode, assumedVersion: assumedVersion)
             while let token = try? lexer.next() {
                 if token.kind == .end { return true }
                 append(token, lexer)

@@ -56,7 +56,7 @@ package struct RequestSplitter {
 
     private static func isBlank(_ byte: UInt8, _ mode: LexicalMode) -> Bool { isWhitespace(byte) || byte == mode.charset.extraWhitespaceByte }
 
-    private static func number(ofVersion version: String) -> Int {
+    static func number(ofVersion version: String) -> Int {
         let parts: [Int] = version.prefix { $0 != "-" }.split(separator: ".").compactMap { UInt8($0).map(Int.init) }
         return parts.count == 3 ? parts[0] * 10_000 + parts[1] * 100 + parts[2] : VersionComment.oldestServerVersion
     }

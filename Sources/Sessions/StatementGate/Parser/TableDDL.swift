@@ -35,7 +35,7 @@ package struct TableDDL: Sendable {
     package var tables: [LoggedStatement.Object] { logged.effect.objects }
 
     /// Whether the text is certain to be this one statement, and has no `SET STATEMENT` before it.
-    package var isPlain: Bool { !hasVersionComment && tokens.word(0) == logged.verb && tokens.firstStatement == tokens.indices }
+    private var isPlain: Bool { !hasVersionComment && tokens.word(0) == logged.verb && tokens.firstStatement == tokens.indices }
 
     /// Whether the statement may wait outside the server's queue.
     ///

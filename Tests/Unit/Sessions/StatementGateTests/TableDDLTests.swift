@@ -4,6 +4,23 @@ import Testing
 struct TableDDLTests {
     private func read(_ sql: String) -> TableDDL? { TableDDL(Array(sql.utf8), database: "d", mode: LexicalMode(sqlMode: "")) }
 
+    @Test(
+        arguments: [
+            ("/*!50000 DROP TABLE t */", "SET STATEMENT max_statement_time=0 FOR /*!50000 DROP TABLE t */", nil),
+            ("SET STATEMENT a=(1) FOR EXECUTE s", "SET STATEMENT a=(1) , max_statement_time=0 FOR EXECUTE s", nil),
+            (
+                "SET STATEMENT Max_Statement_Time = 1.5 for DROP TABLE t",
+                "SET STATEMENT Max_Statement_Time = 1.5 , max_statement_time=0 for DROP TABLE t", 1500
+            ),
+            ("/*!999999 DROP TABLE t */", nil, nil), ("SET STATEMENT max_statement_time=1+1 FOR DROP TABLE t", nil, nil), ("CALL p()", nil, nil),
+            ("SET STATEMENT a=1 FOR SET STATEMENT b=1 FOR DROP TABLE t", nil, nil), ("SET STATEMENT FOR DROP TABLE t", nil, nil),
+        ] as [(String, String?, Int?)])
+    func `the server's timeout is switched off only where the text is understood`(sql: String, expected: String?, limitMs: Int?) {
+        let untimed = UntimedDDL(Array(sql.utf8), mode: LexicalMode(sqlMode: ""), serverVersion: "10.11.6-MariaDB")
+        #expect(untimed.map { String(decoding: $0.sql, as: UTF8.self) } == expected)
+        #expect(untimed?.ownLimitMs == limitMs)
+    }
+
     @Test(arguments: [
         ("/* why */ alter online table t add c int comment 'wait'", true), ("CREATE UNIQUE INDEX i ON t (`wait`)", true), ("TRUNCATE t", true),
         ("ALTER TABLE t DROP PARTITION p;", true), ("DROP TABLE IF EXISTS t, e.u", true), ("ALTER TABLE t RENAME COLUMN a TO b", true),
