@@ -30,16 +30,22 @@ extension ClusterTier {
         }
 
         @Test func `no kill and no timeout leaves DDL on the master alone`() throws {
+            let limit = "SET max_statement_time = 1"
+            let cases = [
+                ("DO 0", "ALTER TABLE parent WAIT 60 DROP a", "KILL QUERY"), ("DO 0", "ALTER TABLE parent WAIT 60 DROP b", "KILL"),
+                (limit, "ALTER TABLE parent WAIT 60 DROP c", ""), (limit, "/*!50000 ALTER TABLE parent DROP e */", ""),
+                (limit, "EXECUTE IMMEDIATE 'ALTER TABLE parent ADD f INT'", ""),
+                ("DO 0", "SET STATEMENT max_statement_time = 0.9, lock_wait_timeout = 60 FOR ALTER TABLE parent ADD g INT", ""),
+            ]
             try Cluster.runWithSchema(Self.related) { cluster in
                 let client = try Driver(cluster.master, database: "d")
                 // WAIT sends each statement into the server's queue, where it reaches InnoDB's commit.
-                for (column, ending) in [("a", "KILL QUERY"), ("b", "KILL"), ("c", "")] {
+                for (number, (setting, ddl, ending)) in cases.enumerated() {
                     let holder = try Driver(cluster.master, database: "d")
                     for sql in ["BEGIN", "SELECT * FROM child"] { try holder.run(sql) }
-                    let trigger = start("CREATE TRIGGER g\(column) BEFORE INSERT ON child FOR EACH ROW DO 1", on: cluster)
+                    let trigger = start("CREATE TRIGGER g\(number) BEFORE INSERT ON child FOR EACH ROW DO 1", on: cluster)
                     try waitUntilWaiting("CREATE TRIGGER", on: cluster)
-                    let timeout = "SET max_statement_time = \(ending.isEmpty ? 1 : 0)"
-                    let alter = start(timeout, "ALTER TABLE parent WAIT 60 DROP \(column)", on: cluster)
+                    let alter = start(setting, ddl, on: cluster)
                     try waitUntilWaiting("ALTER TABLE", on: cluster)
                     if !ending.isEmpty { try client.run("\(ending) \(try session(running: "ALTER TABLE", client))") }
                     // The kill and the timeout get time to do their harm.
@@ -50,6 +56,23 @@ extension ClusterTier {
                     try cluster.requireSameEverywhere()
                 }
                 #expect(try cluster.slaves.allSatisfy { try $0.status("rebuilds") == "0" })
+            }
+        }
+
+        @Test func `DDL whose time the node keeps ends at its limit, and leaves the session's limit as it was`() throws {
+            try Cluster.runWithSchema(Self.related) { cluster in
+                let (client, holder) = (try Driver(cluster.master, database: "d"), try Driver(cluster.master, database: "d"))
+                for sql in ["BEGIN", "SELECT * FROM parent"] { try holder.run(sql) }
+                for sql in ["SET max_statement_time = 0.3", "PREPARE s FROM 'ALTER TABLE parent DROP a'"] { try client.run(sql) }
+                for sql in [
+                    "EXECUTE s", "SET STATEMENT max_statement_time=.2 FOR EXECUTE s", "SET STATEMENT max_statement_time=0.1 FOR DROP TABLE parent",
+                ] {
+                    try client.refused(1969, sql)
+                    #expect(try client.run("SELECT @@max_statement_time") == ["0.300000"])
+                }
+                try holder.run("COMMIT")
+                try client.run("SET STATEMENT max_statement_time=60 FOR EXECUTE s")
+                try client.refused(1054, "SELECT a FROM parent")
             }
         }
 
@@ -89,6 +112,24 @@ extension ClusterTier {
             }
         }
 
+        @Test func `a CREATE OR REPLACE that fails only on the master drops its table on every node`() throws {
+            let wide = (1...40).map { "c\($0) CHAR(255)" }.joined(separator: ", ")
+            let mistakes = [
+                "CREATE OR REPLACE TABLE t (\(wide)) CHARSET latin1", "/* migration */ create or replace table d.`t`(a INT) KEY_BLOCK_SIZE=3",
+                "CREATE OR REPLACE TABLE t (a INT, a INT)", "CREATE OR REPLACE SEQUENCE t ENGINE=CSV",
+            ]
+            try Cluster.runWithSchema([]) { cluster in
+                let client = try Driver(cluster.master, database: "d")
+                for sql in mistakes {
+                    try client.run("CREATE TABLE t (id INT PRIMARY KEY)")
+                    #expect(throws: DriverError.self) { try client.run(sql) }
+                    try cluster.waitForSlaves()
+                    for node in cluster.nodes { #expect(try node.root("SHOW TABLES FROM d") == "", "\(sql)") }
+                }
+                #expect(try cluster.slaves.allSatisfy { try $0.status("rebuilds") == "0" })
+            }
+        }
+
         @Test func `a queued RENAME runs before the writes that wait with it`() throws {
             try Cluster.runWithSchema(["CREATE TABLE orders (id INT PRIMARY KEY)", "CREATE TABLE orders_new (id INT PRIMARY KEY)"]) { cluster in
                 let locker = try Driver(cluster.master, database: "d")
@@ -112,15 +153,17 @@ extension ClusterTier {
             let mistakes = [
                 "GRANT SELECT, PROCESS ON d.* TO report IDENTIFIED BY 'a password'", "GRANT SELECT, RELOAD ON d.* TO app IDENTIFIED BY 'new'",
                 "REVOKE SELECT (id, card) ON d.t FROM clerk", "GRANT r TO `o'x`, nobody", "GRANT INSERT ON d.t TO app, nobody",
-                "CREATE OR REPLACE USER gone IDENTIFIED VIA no_plugin",
+                "CREATE OR REPLACE USER gone IDENTIFIED VIA no_plugin", "GRANT SELECT ON d.* TO 'padded ' IDENTIFIED BY 'p', nobody",
+                #"GRANT SELECT ON d.* TO 'back\slash' IDENTIFIED BY 'p', nobody"#,
             ]
             try Cluster.runWithSchema(schema) { cluster in
                 func grants(_ node: NodeProcess) -> [String] {
-                    ["app", "clerk", "`o'x`", "gone", "report", "r", "root@'127.0.0.1'"].flatMap { account in
+                    ["app", "clerk", "`o'x`", "gone", "report", "r", "padded", #"`back\slash`"#, "root@'127.0.0.1'"].flatMap { account in
                         node.mariadb("SHOW GRANTS FOR \(account)").output.split(separator: "\n").map(String.init).sorted()
                     }
                 }
                 let client = try Driver(cluster.master, database: "d")
+                try client.run("SET sql_mode = 'NO_BACKSLASH_ESCAPES,NO_AUTO_CREATE_USER'")
                 for sql in mistakes {
                     #expect(throws: DriverError.self) { try client.run(sql) }
                     try cluster.waitForSlaves()

@@ -36,7 +36,8 @@ package final class AccountReplication {
     ///
     /// - Parameter users: SQL expressions for the names of the users and roles whose rows count, or nil for all.
     package static func digestsSQL(of users: [String]?) -> String {
-        let list: String? = users?.map { "BINARY CONVERT(\($0) USING utf8mb4)" }.joined(separator: ", ")
+        // The grant tables store a name without its trailing spaces.
+        let list: String? = users?.map { "BINARY RTRIM(CONVERT(\($0) USING utf8mb4))" }.joined(separator: ", ")
         let selects: [String] = GrantTable.all.map { table in
             let columns: [String] = table.keyColumns.filter(["User", "Role", "Proxied_user"].contains)
             let isNamed: String = list.map { list in columns.map { "BINARY \($0) IN (\(list))" }.joined(separator: " OR ") } ?? "TRUE"
@@ -79,7 +80,8 @@ package final class AccountReplication {
     /// - Parameter rows: the rows of each table, as SQL literals.
     private func log(rows: [[[String?]]], done: @escaping (Result<Void, DatabaseError>) -> Void) {
         let surplus: [String] = zip(tables, rows).map { surplusSQL(in: $0, besides: $1) }
-        let writes: [String] = surplus.map { "DELETE \($0)" } + zip(tables, rows).flatMap(Self.upserts)
+        // MariaDB 11.8 does not log the single-table form of DELETE if the table is empty.
+        let writes: [String] = zip(tables, surplus).map { "DELETE \($0.name) \($1)" } + zip(tables, rows).flatMap(Self.upserts)
         // The server itself shows that the deletions remove nothing here.
         connection.queryInOrder(surplus.map { "SELECT COUNT(*) \($0)" }) { [connection] result in
             do throws(DatabaseError) {

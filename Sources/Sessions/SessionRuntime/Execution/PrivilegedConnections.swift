@@ -178,8 +178,10 @@ final class PrivilegedConnections {
 
     /// Sets the session's own connection aside. Returns a copy of the statement that restores that connection when it ends.
     private func parkOwnConnection(for statement: LocalStatement, switchingTo other: ParkedConnection? = nil) -> LocalStatement {
+        connections.parkedLexicalMode = connections.lexicalMode
         parkedOwnConnection = swapPinnedConnection(for: other)
         return statement.withCompletionStep { [self] in
+            connections.parkedLexicalMode = nil
             ranLastStatement = true
             guard let used = swapPinnedConnection(for: parkedOwnConnection.take()) else { return }
             // After `SET GLOBAL autocommit=0` every connection seems to hold state, so only locks count.

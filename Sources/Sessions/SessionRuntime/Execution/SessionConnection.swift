@@ -25,6 +25,8 @@ final class SessionConnection {
     private var roleChangeCountAtTicket: Int = 0
     /// The lexical mode and overrides of a suspended session, kept until its settings are replayed.
     private var suspendedSettingEffects: (mode: LexicalMode, shape: SessionOverrides)?
+    /// The session's mode while a privileged statement runs on another connection, which gets a copy of the settings.
+    var parkedLexicalMode: LexicalMode?
     private var modeCache = LexicalModeCache()
 
     init(_ scope: SessionScope) { self.scope = scope }
@@ -52,7 +54,8 @@ final class SessionConnection {
     }
 
     var lexicalMode: LexicalMode {
-        pinnedConnection.map { modeCache.mode(of: $0, default: defaultLexicalMode) } ?? suspendedSettingEffects?.mode ?? defaultLexicalMode
+        if let pinnedConnection { return modeCache.mode(of: pinnedConnection, default: defaultLexicalMode) }
+        return parkedLexicalMode ?? suspendedSettingEffects?.mode ?? defaultLexicalMode
     }
 
     private var defaultLexicalMode: LexicalMode {
