@@ -1,3 +1,4 @@
+import BlockingClient
 import ClusterModel
 import Digests
 import EventLoop
@@ -99,18 +100,29 @@ import TableChecksums
         do throws(DatabaseError) {
             var text: String = try await showCreate("TABLE", table)
             let isDependent: Bool = !text.hasPrefix("CREATE TABLE") || text.contains(" REFERENCES ")
+            let exactValues: String = isPortable ? "" : try await readExactValues(of: table, printedAs: text)
             if isPortable {
                 text = try await describe(table)
             } else if text.hasSuffix(" SEQUENCE=1") {
                 text = try await showCreate("SEQUENCE", table)
             }
-            let digest: [UInt8] = Digests.sha1(Array(DefinitionQueries.comparablePart(of: text).utf8))
+            let digest: [UInt8] = Digests.sha1(Array((DefinitionQueries.comparablePart(of: text) + exactValues).utf8))
             return Entry(name, digest: Digests.hex(digest), trait: isDependent ? .dependent : nil)
         } catch {
             guard !error.lostConnection else { throw error }
             return Self.missingErrors.contains(error.number)
                 ? nil : Entry(name, digest: "", trait: error.number == Self.lockedError ? .locked : .unreadable)
         }
+    }
+
+    /// The server prints some characters as `?`. It logs `CREATE TABLE … SELECT` with that text, so a slave may really have that character.
+    private func readExactValues(of table: ObjectName, printedAs text: String) async throws(DatabaseError) -> String {
+        guard text.hasPrefix("CREATE TABLE"), text.utf8.contains(UInt8(ascii: "?")) else { return "" }
+        var values: String = ""
+        for sql in TableDefinition(DDLText(Array(text.utf8))).exactValuesSQL(of: table.quoted) {
+            values += "\n" + (try await connection.result(of: DefinitionQueries.settingsSQL + sql).firstField ?? "")
+        }
+        return values
     }
 
     private func showCreate(_ kind: String, _ table: ObjectName) async throws(DatabaseError) -> String {

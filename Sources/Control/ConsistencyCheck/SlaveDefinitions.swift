@@ -165,6 +165,10 @@ import TableChecksums
             KnownDifferences.Difference(id, $0.entry)
         }
         known.replaceEntries({ $0.node == id && DefinitionName(entry: $0.name).map(result.settles) == true }, found: Set(found))
+        // The slave may have stored other values while its table differed.
+        let corrected: Set<DefinitionName> = Set(verifier.knownDifferences.definitions(on: id)).subtracting(known.definitions(on: id))
+        context.database.schema.shared.definitionChanges.record(
+            corrected.filter { $0.kind == .table }.map { DefinitionScope(.rows, database: $0.database, name: $0.name) })
         verifier.storeDifferences(known)
 
         if !unrepaired.isEmpty { await repairRoutineGrants(unrepaired.map(\.name)) }

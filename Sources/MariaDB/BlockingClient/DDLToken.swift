@@ -30,11 +30,35 @@ package struct DDLToken: Equatable, Sendable {
 
     package static func split(_ text: String, depth: Int = 0) -> [DDLToken] { split(Array(text.utf8), depth: depth) }
 
-    package static func split(_ bytes: [UInt8], depth outer: Int = 0) -> [DDLToken] {
+    package static func split(_ bytes: [UInt8], depth: Int = 0) -> [DDLToken] {
+        split(bytes, depth: depth) { $0.firstIndex { $0 != 0x20 && $0 != 0x0A } }
+    }
+
+    /// Splits text that a client has written, whose comments count as blanks. The server stores no marks of executable comments.
+    package static func split(written bytes: [UInt8]) -> [DDLToken] { split(bytes, depth: 0, startOfToken: startAfterComments) }
+
+    private static func startAfterComments(in text: ArraySlice<UInt8>) -> Int? {
+        var rest: ArraySlice<UInt8> = text.drop { $0 <= 0x20 }
+        while !rest.isEmpty {
+            let hasDashes: Bool = rest.starts(with: "--".utf8) && rest.dropFirst(2).prefix(1).allSatisfy { $0 <= 0x20 }
+            if rest.starts(with: "/*".utf8) {
+                guard let end = rest.dropFirst(2).firstRange(of: "*/".utf8) else { return nil }
+                rest = rest[end.upperBound...]
+            } else if hasDashes || rest.starts(with: "#".utf8) {
+                rest = rest.drop { $0 != 0x0A }
+            } else {
+                return rest.startIndex
+            }
+            rest = rest.drop { $0 <= 0x20 }
+        }
+        return nil
+    }
+
+    private static func split(_ bytes: [UInt8], depth outer: Int, startOfToken: (ArraySlice<UInt8>) -> Int?) -> [DDLToken] {
         var tokens: [DDLToken] = []
         var depth: Int = outer
         var index: Int = 0
-        while let start = bytes[index...].firstIndex(where: { $0 != 0x20 && $0 != 0x0A }) {
+        while let start = startOfToken(bytes[index...]) {
             let end: Int = endOfPrintedToken(at: start, in: bytes)
             if bytes[start] == UInt8(ascii: ")") { depth -= 1 }
             tokens.append(DDLToken(blanks: Array(bytes[index..<start]), bytes: Array(bytes[start..<end]), depth: depth))
@@ -43,7 +67,6 @@ package struct DDLToken: Equatable, Sendable {
         }
         return tokens
     }
-
 }
 
 extension Collection<DDLToken> {

@@ -82,30 +82,46 @@ package struct TableDefinition: Equatable, Sendable {
     ///
     /// - Parameter table: the quoted name of the table on that server.
     package mutating func restoreExactValues(of table: String, on server: BlockingConnection) throws(OperationFailure) {
+        for value in inexactValues(of: table, withMembers: server.isMariaDB) {
+            let text: String = try server.textValue(value.sql)
+            let first: DDLToken = items[value.item][value.tokens.lowerBound]
+            let exact: DDLToken = DDLToken(blanks: first.blanks, bytes: Array((value.isHex ? "x'\(text)'" : text).utf8), depth: first.depth)
+            items[value.item].replaceSubrange(value.tokens, with: [exact])
+        }
+    }
+
+    /// Returns a query for each value that the text may not show exactly.
+    package func exactValuesSQL(of table: String) -> [String] { inexactValues(of: table, withMembers: true).map(\.sql) }
+
+    private struct InexactValue {
+        let item: Int
+        let tokens: Range<Int>
+        let sql: String
+        var isHex: Bool = true
+    }
+
+    private func inexactValues(of table: String, withMembers: Bool) -> [InexactValue] {
         func mayBeInexact(_ token: DDLToken) -> Bool { token.isString && token.bytes.contains { $0 == UInt8(ascii: "?") || $0 >= 0x80 } }
+        var values: [InexactValue] = []
         for (index, item) in items.enumerated() where item.count > 2 && item[0].isName {
             let column: String = Quoting.identifier(item[0].content)
             let type: String = item[1].word
             let members: [Int] = item.indices.dropFirst(3).prefix { item[$0].depth > 0 }.filter { item[$0].isString }
-            for (number, member) in members.enumerated() where mayBeInexact(item[member]) && server.isMariaDB {
+            for (number, member) in members.enumerated() where mayBeInexact(item[member]) && withMembers {
                 let value: String = type == "set" ? "1 << \(number)" : "\(number + 1)"
-                let hex: String = try server.textValue(
-                    "BEGIN NOT ATOMIC DECLARE v TYPE OF \(table).\(column) DEFAULT \(value); SELECT HEX(CONCAT(v)); END")
-                items[index][member].bytes = Array("x'\(hex)'".utf8)
+                let sql: String = "BEGIN NOT ATOMIC DECLARE v TYPE OF \(table).\(column) DEFAULT \(value); SELECT HEX(CONCAT(v)); END"
+                values.append(InexactValue(item: index, tokens: member..<(member + 1), sql: sql))
             }
             guard let value = Self.defaultClause(of: item)?.dropFirst(), let first = item[value].first else { continue }
-            // A derived table keeps the default, and has it even without a row.
-            let source: String = "FROM (SELECT 1) one LEFT JOIN (SELECT \(column) c FROM \(table) LIMIT 0) t ON TRUE"
+            // A derived table keeps the default, and has it even without a row. The index hint fails if a view has replaced the table.
+            let source: String = "FROM (SELECT 1) one LEFT JOIN (SELECT \(column) c FROM \(table) USE INDEX () LIMIT 0) t ON TRUE"
             let isLiteral: Bool = value.count == 1 && (first.isString || first.word.hasPrefix("0x"))
-            let exact: String
             if type == "float", Double(item[value].map(\.content).joined()) != nil {
-                exact = try server.textValue("SELECT DEFAULT(c) + 0e0 \(source)")
+                values.append(InexactValue(item: index, tokens: value, sql: "SELECT DEFAULT(c) + 0e0 \(source)", isHex: false))
             } else if isLiteral, Self.typesWithLiteralDefault.contains(type), mayBeInexact(first) || !first.isString || type.hasSuffix("binary") {
-                exact = "x'\(try server.textValue("SELECT HEX(CONCAT(DEFAULT(c))) \(source)"))'"
-            } else {
-                continue
+                values.append(InexactValue(item: index, tokens: value, sql: "SELECT HEX(CONCAT(DEFAULT(c))) \(source)"))
             }
-            items[index].replaceSubrange(value, with: [DDLToken(blanks: [0x20], bytes: Array(exact.utf8), depth: 0)])
         }
+        return values
     }
 }

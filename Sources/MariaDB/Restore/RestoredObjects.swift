@@ -229,7 +229,7 @@ struct RestoredObjects {
 
     /// The text has the names as the client wrote them, with or without their database.
     private static func replaceHead(of trigger: inout Definition, name: String, table: TableNames) throws(OperationFailure) {
-        let tokens: [DDLToken] = DDLToken.split(trigger.sql.bytes)
+        let tokens: [DDLToken] = DDLToken.split(written: trigger.sql.bytes)
         let isUTF8: Bool = trigger.session["character_set_client"]?.hasPrefix("utf8") == true
         guard let start = tokens.firstIndex(where: { $0.word == "trigger" }), let row = tokens.range(of: "for each row"), start < row.lowerBound,
             let timing = tokens[start..<row.lowerBound].firstIndex(where: { $0.word == "before" || $0.word == "after" }),

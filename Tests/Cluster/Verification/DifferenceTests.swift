@@ -9,6 +9,7 @@ extension ClusterTier {
             "CREATE TABLE `größe` (id INT PRIMARY KEY)", "CREATE VIEW v AS SELECT id FROM customer",
             "CREATE TRIGGER g BEFORE INSERT ON customer FOR EACH ROW SET NEW.id = NEW.id", "CREATE PROCEDURE p() SELECT 1",
             "CREATE EVENT e ON SCHEDULE EVERY 1 YEAR STARTS '2037-01-01' DO DO 1", "CREATE USER clerk IDENTIFIED BY 'a'", "CREATE ROLE reader",
+            "CREATE SEQUENCE s", "ALTER DATABASE d COLLATE latin2_general_ci",
         ]
 
         private func waitUntilCompared(_ cluster: Cluster) throws {
@@ -30,6 +31,8 @@ extension ClusterTier {
                 ("GRANT SELECT (id) ON d.customer TO reader", "REVOKE SELECT (id) ON d.customer FROM reader", "account reader"),
                 ("ALTER USER clerk IDENTIFIED BY 'b'", "ALTER USER clerk IDENTIFIED BY 'a'", "account clerk@%"),
                 ("CREATE DATABASE extra", "DROP DATABASE extra", "database extra"),
+                ("ALTER DATABASE d COLLATE latin2_bin", "ALTER DATABASE d COLLATE latin2_general_ci", "database d"),
+                ("ALTER SEQUENCE s INCREMENT 2", "ALTER SEQUENCE s INCREMENT 1", "table d.s"),
             ]
             try Cluster.runWithSchema(Self.schema) { cluster in
                 try waitUntilCompared(cluster)
@@ -39,6 +42,28 @@ extension ClusterTier {
                     try waitUntil("\(object) is reported", within: 10) { cluster.master.health?.contains("node 2 (\(object)); run .rebuild") == true }
                     try cluster.slave(1).root("SET NAMES utf8mb4, sql_log_bin = 0; USE d; \(undo)")
                     try waitUntilWell(cluster)
+                }
+            }
+        }
+
+        @Test func `values that the server logs inexactly for CREATE TABLE SELECT are reported, and their originals are not`() throws {
+            let columns = "e ENUM('👍', 'ok?'), c VARCHAR(5) DEFAULT '👍', s SET('?', 'é') DEFAULT '?'"
+            try Cluster.runWithSchema(["CREATE TABLE original (\(columns)) CHARSET utf8mb4"]) { cluster in
+                let client = try cluster.master.connect()
+                for column in ["e", "c", "s"] { try client.ok("CREATE TABLE d.\(column) CHARSET utf8mb4 SELECT \(column) FROM d.original") }
+                try waitUntil("they are reported", within: 10) { cluster.master.health?.contains("node 2 (table d.c, table d.e)") == true }
+            }
+        }
+
+        @Test func `a table is compared once its definition is equal again`() throws {
+            try Cluster.runWithSchema(Self.schema) { cluster in
+                try cluster.waitForSlaves()
+                try cluster.slave(1).root("SET sql_log_bin = 0; ALTER TABLE d.customer MODIFY points INT NOT NULL")
+                try cluster.master.connect().ok("INSERT INTO d.customer VALUES (2, NULL, 3)")
+                try waitUntil("it is reported") { cluster.master.health?.contains("node 2 (table d.customer)") == true }
+                try cluster.slave(1).root("SET sql_log_bin = 0; ALTER TABLE d.customer MODIFY points INT")
+                try waitUntil("its rows are reported") {
+                    cluster.master.health.map { $0.contains("d.customer") && !$0.contains("table d.customer)") } == true
                 }
             }
         }

@@ -9,7 +9,7 @@ import SystemIO
 /// Records the changes of definitions that no log shows: those of failed statements, and those on the database's socket.
 ///
 /// Each table has a definition file, and each database a directory, so the kernel names what has changed. Routines and events are rows of
-/// system tables, for which the server only counts statements.
+/// system tables, and the options of a database or a sequence change in place. For those, the server only counts statements.
 @LoopActor package final class DefinitionWatch {
     private static let countersSQL: String = "SHOW GLOBAL STATUS LIKE 'Com\\_%'"
     private static let kindsBySuffix: [String: DefinitionScope.Kind] = [".frm": .tables, ".TRG": .triggers]
@@ -142,6 +142,8 @@ import SystemIO
     }
 
     private static func kind(ofCounter name: String) -> DefinitionScope.Kind? {
+        if name == "Com_alter_db" { return .databases }
+        if name == "Com_alter_sequence" { return .tables }
         let words: [Substring] = name.split(separator: "_")
         guard words.count >= 3, ["create", "alter", "drop"].contains(words[1]) else { return nil }
         return ["procedure", "function", "package"].contains(words[2]) ? .routines : words[2] == "event" ? .events : nil

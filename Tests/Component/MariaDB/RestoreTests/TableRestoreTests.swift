@@ -14,7 +14,8 @@ struct TableRestoreTests {
         CREATE TABLE orders (id INT PRIMARY KEY DEFAULT NEXTVAL(s), up INT, FOREIGN KEY (up) REFERENCES orders (id));
         CREATE TABLE ledger (id INT PRIMARY KEY, FOREIGN KEY (id) REFERENCES orders (id) ON DELETE CASCADE);
         CREATE PROCEDURE book(n INT) INSERT INTO ledger VALUES (n);
-        CREATE TRIGGER booked AFTER INSERT ON orders FOR EACH ROW CALL book(NEW.id);
+        CREATE TRIGGER booked /* after an order, on time */ AFTER INSERT ON orders -- once for each row
+        FOR\tEACH\r\nROW CALL book(NEW.id);
         CREATE VIEW v AS SELECT id FROM ledger; CREATE EVENT e ON SCHEDULE EVERY 1 DAY DO DO 0; INSERT INTO orders () VALUES ()
         """
     private static let statementsMax = 300
