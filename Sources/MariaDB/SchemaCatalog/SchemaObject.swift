@@ -127,7 +127,7 @@ package struct SchemaObject: Sendable {
             var object: SchemaObject = SchemaObject(table.name, isRoutine: false)
             object.traits = ["SEQUENCE": .sequence, "VIEW": .view, "SYSTEM VERSIONED": .versioned][table.type] ?? []
             if !table.isTransactional, !table.engine.isEmpty { object.traits.insert(.nonTransactional) }
-            if table.engine == "MEMORY", table.type == "BASE TABLE" { object.traits.insert(.memory) }
+            if table.engine == "MEMORY", table.hasRows { object.traits.insert(.memory) }
             for trigger in rows[0][table.name, default: []] {
                 object.addDefinition(trigger)
                 object.triggerNames.append(trigger[4] ?? "")

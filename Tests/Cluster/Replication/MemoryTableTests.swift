@@ -92,6 +92,22 @@ extension ClusterTier {
             }
         }
 
+        @Test func `health names a system-versioned table that a restarted slave lacks, and the master keeps its history`() throws {
+            try run { cluster in
+                let (client, slave) = (try cluster.master.connect(), cluster.slave(1))
+                try client.ok("CREATE TABLE d.dated (id INT PRIMARY KEY) ENGINE=MEMORY WITH SYSTEM VERSIONING")
+                for sql in ["DROP TRIGGER d.seen", "INSERT INTO d.dated VALUES (1)", "DELETE FROM d.dated"] { try client.ok(sql) }
+                try cluster.waitForSlaves()
+                try slave.stop()
+                try slave.launch()
+                try waitUntil("health names the table") { try cluster.master.status("health").contains("MEMORY table `d`.`dated`") }
+                #expect(try client.rows("SELECT id FROM d.dated FOR SYSTEM_TIME ALL") == ["1"])
+                try client.ok("DELETE HISTORY FROM d.dated")
+                try waitUntil("it is well") { try cluster.master.status("health").hasPrefix("All is well") }
+                try requireEverywhere(["1|1", "2|2"], cluster)
+            }
+        }
+
         @Test func `rows that a slave lacks are passed over, those of other tables are not`() throws {
             try run { cluster in
                 let slave = cluster.slave(1)

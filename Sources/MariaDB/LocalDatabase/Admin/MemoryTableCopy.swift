@@ -24,7 +24,9 @@ package struct MemoryTableCopy {
     package var lockSQL: [String] { ["SET SESSION lock_wait_timeout=1", "FLUSH TABLES \(name.quoted) WITH READ LOCK"] }
 
     /// Returns one row unless the table is empty. The index hint fails on a view, which would run a client's functions with the node's privileges.
-    var firstRowSQL: String { "SET STATEMENT lock_wait_timeout=1 FOR SELECT 1 FROM \(name.quoted) USE INDEX () LIMIT 1" }
+    func firstRowSQL(withHistory: Bool) -> String {
+        "SET STATEMENT lock_wait_timeout=1 FOR SELECT 1 FROM \(name.quoted)\(withHistory ? " FOR SYSTEM_TIME ALL" : "") USE INDEX () LIMIT 1"
+    }
 
     /// Removes whatever the steps have left.
     package var cleanupSQL: String { Self.block([dropTemporarySQL, "SET SESSION lock_wait_timeout=1", Self.dropSQL]) }
@@ -47,7 +49,8 @@ package struct MemoryTableCopy {
             dropTemporarySQL,
             // DDL may have changed the table before it was locked. A slave could not move a table with triggers to another database.
             Self.require(
-                "EXISTS (SELECT 1 FROM information_schema.TABLES WHERE \(scope.condition()) AND ENGINE = 'MEMORY')", else: "it has been altered"),
+                "EXISTS (SELECT 1 FROM information_schema.TABLES WHERE \(scope.condition()) AND ENGINE = 'MEMORY' AND TABLE_TYPE = 'BASE TABLE')",
+                else: "it has been altered"),
             Self.require("NOT EXISTS (SELECT 1 FROM \(triggers))", else: "it has a trigger"),
             "CREATE OR REPLACE TABLE \(Self.copy.quoted) LIKE \(name.quoted)",
         ]

@@ -16,7 +16,8 @@ import SchemaCatalog
     private static let retryDelayMs = 5000
     /// A short delay lets one round serve several nodes that restart at the same time.
     private static let startDelayMs = 200
-    private static let triggerProblem: String = "it has a trigger"
+    /// A table with one of these traits cannot be copied.
+    private static let obstacles: [(trait: SchemaTraits, problem: String)] = [(.hasTrigger, "it has a trigger"), (.versioned, "it has a history")]
 
     private let loop: EventLoop
     private let log: NodeLog
@@ -29,7 +30,7 @@ import SchemaCatalog
     private var timer: TimerID?
     /// Whether the next round takes every table, and not only those in `failures`.
     private var needsAllTables: Bool = false
-    /// Without a restart, the slaves are not known to lack the rows of a table with a trigger.
+    /// Without a restart, the slaves are not known to lack the rows of a table that cannot be copied.
     private var hasSlaveRestarted: Bool = false
     private var failures: [ObjectName: String] = [:]
     /// A switchover must wait for this, because the old master could not roll the copy back.
@@ -116,10 +117,10 @@ import SchemaCatalog
         if table.name == MemoryTableCopy.copy {
             // An earlier master has stopped in the middle of a copy.
             connection.query(MemoryTableCopy.dropSQL) { _ in next(nil) }
-        } else if table.traits.contains(.hasTrigger) {
-            connection.query(copy.firstRowSQL) { [hasSlaveRestarted] result in
+        } else if let obstacle = Self.obstacles.first(where: { table.traits.contains($0.trait) }) {
+            connection.query(copy.firstRowSQL(withHistory: table.traits.contains(.versioned))) { [hasSlaveRestarted] result in
                 let isEmpty: Bool = (try? result.get())?.rows.isEmpty == true
-                next(hasSlaveRestarted && !isEmpty ? Self.triggerProblem : nil)
+                next(hasSlaveRestarted && !isEmpty ? obstacle.problem : nil)
             }
         } else {
             lock(copy, done: next)
@@ -156,7 +157,7 @@ import SchemaCatalog
     private func finishRound(_ failed: [ObjectName: String]) {
         isRewriting = false
         // A single lock timeout is no problem of health.
-        let lasting: [ObjectName: String] = failed.filter { failures[$0.key] != nil || $0.value == Self.triggerProblem }
+        let lasting: [ObjectName: String] = failed.filter { failures[$0.key] != nil || Self.obstacles.map(\.problem).contains($0.value) }
         for (table, problem) in failed where failures[table] != problem && isServingMaster() {
             log.warning(
                 "the rows of a MEMORY table can't be written to the log for the other nodes; trying again", ["table": table.quoted, "why": problem])

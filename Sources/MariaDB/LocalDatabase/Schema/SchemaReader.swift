@@ -92,10 +92,12 @@ package import SchemaCatalog
     package func didApply(upTo position: Position) {
         guard unapplied.contains(where: { $0.sequence <= position.sequence }) else { return }
         let applied: [SchemaScope] = unapplied.filter { $0.sequence <= position.sequence }.map(\.scope)
+        let sequences: Set<SchemaScope> = Set(shared.objects(with: .sequence).map { .table($0.name) })
         invalidate(applied)
-        // The `DefinitionWatch` only counts the statements on routines, and would otherwise have all of them compared.
+        // The `DefinitionWatch` only counts the statements on routines and sequences, and would otherwise have all of them compared.
+        let counted: [SchemaScope] = applied.filter { $0.kind == .routines || sequences.contains($0) }
         shared.definitionChanges.record(
-            applied.filter { $0.kind == .routines }.map { DefinitionScope(.routines, database: $0.database, name: $0.name) })
+            counted.map { DefinitionScope($0.kind == .routines ? .routines : .tables, database: $0.database, name: $0.name) })
         unapplied.removeAll { $0.sequence <= position.sequence }
     }
 
