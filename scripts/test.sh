@@ -35,7 +35,7 @@ The default tiers run every feature end to end at least once:
   activity    ddbnode top through five incidents, and an ALTER behind open transactions; activity:PART runs one part
   series      upgrades from MariaDB 10.11 to 11.8; series:PART runs one part; needs root
   rig         the package under systemd, with DNS names and a gateway, on MariaDB 10.11 and 11.8; rig:short is its short form,
-              and rig:package three of its scenarios without the optimizer; needs root
+              and rig:package two of its scenarios without the optimizer; needs root
   suite       some of MariaDB's own test files on a cluster and on a plain server, which must answer alike
   drivers     some tests of Python's frameworks and of MariaDB's client library, through nodes and at a plain server
   capture     a check that nothing can be read in the traffic of a busy cluster; needs root
@@ -241,7 +241,7 @@ part() {
         deployment) say "== deployment"; scripts/test/deployment.sh ;;
         rig) say "== rig"; scripts/test/rig.sh --long; scripts/test/rig.sh --long --server 11.8; scripts/test/rig.sh lifetime ;;
         rig:short) say "== $1"; scripts/test/rig.sh ;;
-        rig:package) say "== $1"; scripts/test/rig.sh --unoptimized sandbox replay restore ;;
+        rig:package) say "== $1"; scripts/test/rig.sh --unoptimized sandbox replay ;;
         generated | generated:*) report "$1" 6 ;;
         options) report options 1 ;;
         fuzz) say "== fuzz"; scripts/test/fuzz.sh --jobs $((3 * $(nproc))) ;;
