@@ -33,8 +33,9 @@ package enum NondeterminismReason: Hashable, Sendable, CaseIterable {
                 + "it in the query"
         case .nondeterministicSchedule: "each node evaluates an event's schedule, and this schedule is nondeterministic; use a literal time"
         case .unorderedAutoIncrement:
-            "no key orders the rows, so each node could number them differently; under LOCK TABLES, add the column without AUTO_INCREMENT, "
-                + "fill it with UPDATE … SET id = ROWNUM(), and then MODIFY it to AUTO_INCREMENT (ddbnode doctor prints these steps); a 0 counts "
+            "no key orders the rows, so each node could number them differently; under LOCK TABLES, add a new column without AUTO_INCREMENT, "
+                + "fill it with UPDATE … SET id = ROWNUM(), and then MODIFY it to AUTO_INCREMENT (ddbnode doctor prints these steps); in a column "
+                + "that has numbers already, replace only each NULL and 0 first; a 0 counts "
                 + "as a number only with NO_AUTO_VALUE_ON_ZERO in the session's sql_mode"
         case .unorderedAlterIgnore:
             "no key orders the rows, so each node could keep a different duplicate; delete the duplicates first, and omit IGNORE"
@@ -65,8 +66,8 @@ package enum NondeterminismReason: Hashable, Sendable, CaseIterable {
         case .localStatistics: "the statement would collect statistics on this node only; omit LOCAL or NO_WRITE_TO_BINLOG"
         case .innoDBStatisticsWrite: "each node maintains these statistics itself; use ANALYZE TABLE or the table's STATS_… options"
         case .quotedRole:
-            "the server does not escape quotes and backslashes when it writes SET DEFAULT ROLE to the binlog, so other nodes cannot parse "
-                + "it; use a name without them"
+            "the server neither escapes nor converts the names of this statement in the binlog, so other nodes misread it; use a name without "
+                + "quotes and backslashes, and SET NAMES utf8mb4, or change a password with ALTER USER"
         case .currentRole: "other nodes do not know this session's role; name the role"
         case .roleOfCurrentUser: "the server does not tell other nodes whose role this is; name the account in place of CURRENT_USER"
         case .replacesReferencedDatabase:
@@ -96,7 +97,7 @@ package enum NondeterminismReason: Hashable, Sendable, CaseIterable {
         case .renamedTemporaryTable: "`RENAME TABLE` of a temporary table"
         case .localStatistics: "`ANALYZE LOCAL TABLE … PERSISTENT FOR …`"
         case .innoDBStatisticsWrite: "changes to `mysql.innodb_table_stats`, `mysql.innodb_index_stats`"
-        case .quotedRole: "`SET DEFAULT ROLE` with a quote or backslash in a name"
+        case .quotedRole: "`SET PASSWORD` or `SET DEFAULT ROLE` with a quote or backslash in a name, or a name that is neither ASCII nor UTF-8"
         case .currentRole: "`CREATE ROLE … WITH ADMIN CURRENT_ROLE`"
         case .roleOfCurrentUser: "`GRANT role TO CURRENT_USER`, `REVOKE role FROM CURRENT_USER`"
         case .replacesReferencedDatabase: "`CREATE OR REPLACE DATABASE` of a database with tables that foreign keys refer to"

@@ -34,15 +34,21 @@ extension StatementParser {
     static let replicaPositionTable = "gtid_slave_pos"
     private static let targetTokensMax = 64
 
-    mutating func analyzeAccountDeterminism(setsDefaultRole: Bool) throws(ClassificationError.Reason) {
+    /// - Parameter isLoggedUnquoted: whether the server logs the statement in its own words, with names in UTF-8 and without escapes.
+    mutating func analyzeAccountDeterminism(isLoggedUnquoted: Bool) throws(ClassificationError.Reason) {
         recordDDLKinds(.accounts)
         var ahead = self
+        var checksNames: Bool = isLoggedUnquoted
         while !ahead.isAtStatementEnd {
             let name = ahead.token.kind == .word ? Array(ahead.lexer.text[ahead.token.range]).map(lowercased) : []
             if name == Self.currentRole { result.determinism.addReason(.currentRole) }
-            if setsDefaultRole, ahead.token.isName || ahead.token.kind == .string || ahead.token.kind == .userVariable {
+            // A password follows, which the log has only as a hash.
+            if ahead.token.isPunctuation("=") || ahead.token.kind == .assign { checksNames = false }
+            if checksNames, ahead.token.isName || ahead.token.kind == .string || ahead.token.kind == .userVariable {
                 let content = ahead.lexer.decoded(ahead.token)
-                if content.contains(UInt8(ascii: "'")) || content.contains(UInt8(ascii: "\\")) { result.determinism.addReason(.quotedRole) }
+                let needsEscape: Bool = content.contains(UInt8(ascii: "'")) || content.contains(UInt8(ascii: "\\"))
+                let isMisread: Bool = lexer.mode.charset != .utf8 && content.contains { $0 >= 0x80 }
+                if needsEscape || isMisread { result.determinism.addReason(.quotedRole) }
             }
             try ahead.advance()
         }

@@ -23,7 +23,7 @@ extension StatementParser {
     /// Parses the rest of an account statement, in which `@` introduces a host instead of a user variable.
     mutating func parseAccountStatement() throws(ClassificationError.Reason) {
         try detectAccountReferences(ownUnlessNamed: false)
-        try analyzeAccountDeterminism(setsDefaultRole: false)
+        try analyzeAccountDeterminism(isLoggedUnquoted: false)
         let facts = result.sessionFacts
         try recordAndScanRest(.accounts)
         result.sessionFacts = facts.union(.implicitlyCommits)

@@ -116,7 +116,7 @@ extension StatementParser {
 
     /// Parses PASSWORD [FOR account] = value or DEFAULT ROLE name [FOR account]. Here `@` introduces a host.
     private mutating func parsePasswordOrDefaultRole() throws(ClassificationError.Reason) {
-        try analyzeAccountDeterminism(setsDefaultRole: isAt(.default))
+        try analyzeAccountDeterminism(isLoggedUnquoted: true)
         try detectAccountReferences(ownUnlessNamed: true)
         let facts = result.sessionFacts
         try scanToComma()

@@ -80,6 +80,11 @@ struct RepetitionTests {
         expect("ANALYZE LOCAL TABLE t PERSISTENT FOR ALL\nANALYZE NO_WRITE_TO_BINLOG TABLE t PERSISTENT FOR COLUMNS (a) INDEXES ()", .localStatistics)
         expect("DELETE FROM mysql.innodb_table_stats\nUPDATE mysql.innodb_index_stats SET stat_value=1", .innoDBStatisticsWrite)
         expect("SET DEFAULT ROLE `r'o` FOR tu\nSET DEFAULT ROLE ro FOR 'a''b'@'%'\nSET DEFAULT ROLE `r\\o` FOR tu", .quotedRole)
+        expect("SET PASSWORD FOR `o'x` = PASSWORD('p')", .quotedRole)
+        expect("SET PASSWORD FOR `größe` = PASSWORD('it''s')", nil)
+        var latin1 = LexicalMode(sqlMode: "")
+        latin1.charset = .plain
+        #expect(sorted("SET PASSWORD FOR `größe` = ''", mode: latin1).classification?.determinism.nondeterminismReasons == [.quotedRole])
         expect("CREATE ROLE r WITH ADMIN CURRENT_ROLE", .currentRole)
         expect("BEGIN NOT ATOMIC CREATE OR REPLACE DATABASE d; END", .replacesReferencedDatabase)
         #expect(looks("CREATE OR REPLACE SCHEMA `a b` CHARSET latin1") == ["a b.: hasNoReferencedTables"])
