@@ -6,6 +6,9 @@ package struct EventType: RawRepresentable, Hashable, Sendable {
 
     package init(rawValue: UInt8) { self.rawValue = rawValue }
 
+    /// The operator of `RawRepresentable` is generic, and costs a dynamic call for each event.
+    package static func == (one: EventType, other: EventType) -> Bool { one.rawValue == other.rawValue }
+
     /// A statement; also the COMMIT or ROLLBACK that ends a transaction without an XID.
     package static let query = EventType(rawValue: 2)
     /// The server shut down.

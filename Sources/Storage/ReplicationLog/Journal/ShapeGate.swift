@@ -91,7 +91,8 @@ package struct ShapeGate {
             return true
         }
         // CREATE TABLE … SELECT defines the table that it fills.
-        guard header.type == .tableMap, let transaction, !transaction.isDDL, transaction.gtid != approvedGTID else { return true }
+        guard header.type == .tableMap, let transaction, !transaction.isDDL else { return true }
+        if let approvedGTID, approvedGTID == transaction.gtid { return true }
         guard appliedSequence >= ddlSequence else {
             pendingCheck = ShapeCheck(gtid: transaction.gtid, ddlSequence: ddlSequence, shapes: [])
             self.transaction = nil
@@ -117,7 +118,7 @@ package struct ShapeGate {
     private mutating func examineMap(_ event: UnsafeRawBufferPointer) {
         guard let id = TableMap.tableID(event) else { return }
         let body: UnsafeRawBufferPointer = TableMap.body(of: event)
-        guard examinedMaps[id]?.elementsEqual(body) != true else { return }
+        guard examinedMaps[id]?.hasSameBytes(as: body) != true else { return }
         examinedMaps[id] = Array(body)
         guard let shape = TableShape(event), !shape.isSystemTable, !isKnown(shape) else { return }
         uncheckedShapes.insert(shape)
