@@ -16,9 +16,13 @@ PAUSE_SECONDS_MAX, COMPLETION_SECONDS_MAX = 0.3, 3
 BLOCKED_SECONDS = 6
 
 
-def is_waiting(bed: Testbed) -> bool:
+def has_state(bed: Testbed, pattern: str) -> bool:
     with Client(database_socket(bed.master())) as client:
-        return bool(client.rows("SELECT 1 FROM information_schema.processlist WHERE state LIKE '%metadata lock'"))
+        return bool(client.rows(f"SELECT 1 FROM information_schema.processlist WHERE state LIKE '{pattern}'"))
+
+
+def is_waiting(bed: Testbed) -> bool:
+    return has_state(bed, "%metadata lock")
 
 
 def longest_pause(client: Connect, sql: str, is_over: threading.Event) -> float:
@@ -87,9 +91,10 @@ def check_queue_at_end(bed: Testbed, client: Connect) -> None:
         migration.rows("INSERT INTO big SELECT seq, MD5(seq) FROM seq_1_to_400000")
         for session, sql in ((bystander, "BEGIN"), (bystander, "SELECT n AS big FROM t"), (holder, "BEGIN")):
             session.rows(sql)
-        holder.rows("SELECT v FROM big WHERE id = 1")
-        # A copy needs the readers gone only at its end.
         alter: Future[Reply] = pool.submit(migration.run, "ALTER TABLE big ADD KEY (v), ALGORITHM=COPY")
+        # A reader that arrives after the probe blocks a copy only at its end.
+        wait("the ALTER copies", lambda: has_state(bed, "copy to tmp table"), interval=0.01)
+        holder.rows("SELECT v FROM big WHERE id = 1")
         wait("top shows the progress", lambda: any(row["progress_percent"] for row in sessions()), interval=0.01)
         wait("status names the blocker", lambda: "has blocked a statement" in attempt(bed.binary, "status", master.data)[1])
         require(is_waiting(bed) and not alter.done(), "the ALTER has given up its work, or the transaction was ended")
