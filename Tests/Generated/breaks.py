@@ -4,6 +4,7 @@ import contextlib
 import itertools
 import threading
 import time
+from collections import Counter
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from random import Random
@@ -119,7 +120,8 @@ def run(binary: str, seed: int) -> str:
         stored = [int(row[0] or 0) for row in root.rows("SELECT v FROM breaks.t UNION ALL SELECT v FROM breaks.aria")]
     lost = sorted(acknowledged[value] for value in acknowledged.keys() - set(stored))
     require(not lost, f"{len(lost)} of {len(acknowledged)} acknowledged writes are lost: {', '.join(dict.fromkeys(lost))}")
-    require(len(stored) == len(set(stored)), "a write is stored twice")
+    doubled = sorted(acknowledged.get(value, "without a reply") for value, count in Counter(stored).items() if count > 1)
+    require(not doubled, f"{len(doubled)} writes are stored twice: {', '.join(dict.fromkeys(doubled))}")
     unused = {"with_id", *(form.__name__ for form in FORMS)} - {way.split()[0] for way in acknowledged.values()}
     require(kills and not unused, f"{kills} connections were killed, and these forms had no acknowledged write: {sorted(unused)}")
     return f"all {len(acknowledged)} acknowledged writes survived {kills} killed connections"

@@ -53,6 +53,20 @@ extension ClusterTier {
             }
         }
 
+        @Test(arguments: [false, true]) func `a commit whose connection is killed is stored once`(isAutocommit: Bool) throws {
+            try Cluster.runWithGateway(["CREATE TABLE t (id INT AUTO_INCREMENT PRIMARY KEY)"], Self.slowElections) { cluster, session in
+                nonisolated(unsafe) let driver = try isAutocommit ? session("DO 0") : session("BEGIN", "INSERT INTO t VALUES ()")
+                let root = try Driver(socket: cluster.master.data + "/mariadb.sock", user: "root")
+                // A KILL closes the socket at once, but does not end this wait.
+                try root.run("SET GLOBAL binlog_commit_wait_count = 100, binlog_commit_wait_usec = 3000000")
+                let commit = Background { try driver.run(isAutocommit ? "INSERT INTO t VALUES ()" : "COMMIT") }
+                try waitForCommits(1, on: cluster.master)
+                try root.run("KILL \(cluster.master.process(running: "COMMIT"))")
+                _ = try commit.value()
+                #expect(try driver.run("SELECT id FROM t") == ["1"])
+            }
+        }
+
         @Test func `a replay keeps its IDs only if no other row has had them`() throws {
             let taken = [
                 "single": "VALUES (NULL)", "several": "VALUES (NULL), (NULL), (NULL)", "returned": "VALUES (), (), () RETURNING id",

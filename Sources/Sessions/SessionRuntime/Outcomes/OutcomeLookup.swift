@@ -35,11 +35,11 @@ struct OutcomeLookup {
     func findOnMaster(_ id: TransactionID, _ done: @escaping Completion) {
         outcomes.fence(id)
         if outcomes.isUndecided(id) { return done(.success(.open)) }
-        guard let session = outcomes.lostConnectionID(of: id) else { return findInTable(id, done) }
+        let threads: [UInt] = outcomes.lostConnectionIDs(of: id)
+        guard !threads.isEmpty else { return findInTable(id, done) }
         // The connection broke, and its server thread may still be committing.
-        environment.administratorConnection.query("SELECT COUNT(*) AS n FROM information_schema.processlist WHERE id=\(session)") { result in
-            guard (try? result.get())?.firstField == "0" else { return done(.success(.open)) }
-            outcomes.clearLostConnection(id)
+        environment.administratorConnection.query(OutcomeTable.existingThreadsSQL(threads)) { result in
+            guard (try? result.get())?.rows.isEmpty == true else { return done(.success(.open)) }
             findInTable(id, done)
         }
     }

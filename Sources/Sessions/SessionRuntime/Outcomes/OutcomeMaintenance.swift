@@ -66,7 +66,7 @@ import NodeLogging
 
     package func stopMaintenance() {
         // The database's connections end when the server stops, so none of them can still be committing.
-        outcomes.clearAllLostConnections()
+        outcomes.forgetLostConnections(outcomes.allLostConnectionIDs())
         disconnect()
     }
 
@@ -98,8 +98,19 @@ import NodeLogging
     }
 
     private func tick() {
-        outcomes.removeClosedTransactions()
+        forgetEndedThreads()
         if !isQueryRunning { runRound() }
+    }
+
+    /// It uses another connection, because this one's writes may wait for a quorum.
+    private func forgetEndedThreads() {
+        let lost: [UInt] = outcomes.allLostConnectionIDs()
+        guard !lost.isEmpty else { return }
+        context.database.control.query(OutcomeTable.existingThreadsSQL(lost)) { [outcomes] result in
+            guard case .success(let found) = result else { return }
+            let existing: [UInt] = found.rows.compactMap { UInt($0[0] ?? "") }
+            outcomes.forgetLostConnections(Set(lost).subtracting(existing))
+        }
     }
 
     /// Each task gets one statement, so that none starves another. The next round follows at once while any has more to do.

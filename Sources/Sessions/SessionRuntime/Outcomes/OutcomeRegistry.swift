@@ -8,15 +8,24 @@ import Synchronization
 /// Tracks the transactions with IDs across all loops: those that are open on this node, and the outcomes of recent ones.
 package final class OutcomeRegistry: Sendable {
     private static let cachedOutcomesMax = 10_000
-    private static let lostConnectionsMax = 10_000
 
     private struct State {
         var openTransactions: [TransactionID: IdentifiedTransaction] = [:]
-        /// The database connection IDs of transactions whose connection broke while they were open. They may still be committing.
-        var lostConnectionIDs: [TransactionID: UInt] = [:]
+        /// The transactions whose connection broke while they were open, by its ID. Each may commit as long as the server has that thread.
+        var lostTransactions: [UInt: TransactionID] = [:]
         var recentOutcomes = OutcomeCache(entriesMax: OutcomeRegistry.cachedOutcomesMax)
         var uptimeClock: ClusterUptimeClock?
         var fence: OutcomeFence = OutcomeFence()
+
+        mutating func recordLoss(of transaction: IdentifiedTransaction) {
+            if openTransactions[transaction.id] === transaction { openTransactions[transaction.id] = nil }
+            lostTransactions[transaction.connectionID] = transaction.id
+        }
+
+        /// A connection may close without notice.
+        mutating func recordLossIfClosed(_ id: TransactionID) {
+            if let transaction = openTransactions[id], !transaction.isOpen { recordLoss(of: transaction) }
+        }
     }
 
     private let appliedPosition: AppliedPosition
@@ -38,11 +47,12 @@ package final class OutcomeRegistry: Sendable {
     ///   client of a rollback, so it is refused if its outcome may have been asked for.
     func assignID(_ id: TransactionID, on connection: MariaDBConnection, obeysFence: Bool = false) -> Bool {
         guard id.isAutomatic || !isAwaitingQuorum(id) else { return false }
-        let new = IdentifiedTransaction(id)
+        let new = IdentifiedTransaction(id, connectionID: connection.connectionID)
         let own = connection.transaction
         let isFree = state.withLock { state in
             if obeysFence, state.fence.excludes(id) { return false }
-            if let holder = state.openTransactions[id], holder.isOpen, holder !== own { return false }
+            state.recordLossIfClosed(id)
+            if let holder = state.openTransactions[id], holder !== own { return false }
             state.openTransactions[id] = new
             return true
         }
@@ -64,20 +74,13 @@ package final class OutcomeRegistry: Sendable {
     func transactionEnded(on connection: MariaDBConnection, _ gtid: GTID? = nil) {
         guard let transaction = connection.transaction else { return }
         connection.transaction = nil
-        let lostIn = connection.isOpen ? nil : connection.connectionID
+        let isLost: Bool = gtid == nil && !connection.isOpen
         state.withLock { state in
+            guard !isLost else { return state.recordLoss(of: transaction) }
             if state.openTransactions[transaction.id] === transaction { state.openTransactions[transaction.id] = nil }
-            if let gtid {
-                if !transaction.id.isAutomatic { state.recentOutcomes.add(transaction.id, gtid) }
-            } else if let lostIn, state.lostConnectionIDs.count < Self.lostConnectionsMax {
-                state.lostConnectionIDs[transaction.id] = lostIn
-            }
+            if let gtid, !transaction.id.isAutomatic { state.recentOutcomes.add(transaction.id, gtid) }
         }
     }
-
-    /// Must be called periodically, because a connection may close without notice.
-    func removeClosedTransactions() { state.withLock { $0.openTransactions = $0.openTransactions.filter { $1.isOpen } } }
-    func clearAllLostConnections() { state.withLock { $0.lostConnectionIDs = [:] } }
 
     /// Whether the transaction is committed in the local database but has not reached a quorum.
     private func isAwaitingQuorum(_ id: TransactionID) -> Bool { gtid(of: id).map(lacksQuorum) ?? false }
@@ -87,9 +90,25 @@ package final class OutcomeRegistry: Sendable {
     /// Whether the transaction is open or waiting for a quorum.
     func isUndecided(_ id: TransactionID) -> Bool { state.withLock { $0.openTransactions[id]?.isOpen ?? false } || isAwaitingQuorum(id) }
 
-    /// Returns the ID of the database connection that broke while the transaction was open, if any.
-    func lostConnectionID(of id: TransactionID) -> UInt? { state.withLock { $0.lostConnectionIDs[id] } }
-    func clearLostConnection(_ id: TransactionID) { state.withLock { $0.lostConnectionIDs[id] = nil } }
+    // MARK: Lost transactions
+
+    /// Returns the IDs of the database connections that broke while a transaction with this ID was open.
+    func lostConnectionIDs(of id: TransactionID) -> [UInt] {
+        state.withLock { state in
+            state.recordLossIfClosed(id)
+            return state.lostTransactions.compactMap { $0.value == id ? $0.key : nil }
+        }
+    }
+
+    func allLostConnectionIDs() -> [UInt] {
+        state.withLock { state in
+            for id in state.openTransactions.keys { state.recordLossIfClosed(id) }
+            return Array(state.lostTransactions.keys)
+        }
+    }
+
+    /// Call this when the server no longer has these threads.
+    func forgetLostConnections(_ ids: some Sequence<UInt>) { state.withLock { for id in ids { $0.lostTransactions[id] = nil } } }
 
     // MARK: Cached outcomes
 

@@ -13,6 +13,10 @@ package enum OutcomeTable {
         "SELECT query_id, state FROM information_schema.processlist WHERE id=\(connectionID) AND info LIKE '\(insertPrefix)%'"
     }
 
+    static func existingThreadsSQL(_ ids: [UInt]) -> String {
+        "SELECT id FROM information_schema.processlist WHERE id IN (\(ids.map(String.init).joined(separator: ",")))"
+    }
+
     static func selectGTIDSQL(_ id: TransactionID) -> String { "SELECT gtid FROM ddbnode.outcomes WHERE id='\(id)'" }
 
     /// A transaction's GTID is unknown until it commits, so it is added to the row afterwards.
