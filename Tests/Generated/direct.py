@@ -19,6 +19,7 @@ from .workload import Channel, Step, WorkloadGenerator
 
 SCRIPTS, STEPS_MIN = 6, 70
 VOLATILE = re.compile(r"volatile:[^']*")
+MASTER_ADDRESS = re.compile(r"(?<=the master at )[\d.]+:\d+")
 
 
 @dataclass(frozen=True)
@@ -79,8 +80,8 @@ def play_all(binary: str, scripts: list[Script], is_direct: bool) -> tuple[list[
 
 
 def masked(reply: Reply) -> str:
-    """The clock, RAND() and UUID() differ in each execution. Nothing else may."""
-    return VOLATILE.sub("<volatile>", CLOCK.sub("<clock>", repr(reply)))
+    """The clock, RAND() and UUID() differ in each execution, and the master's address in each cluster. Nothing else may."""
+    return VOLATILE.sub("<volatile>", CLOCK.sub("<clock>", MASTER_ADDRESS.sub("<address>", repr(reply))))
 
 
 def compare(script: Script, general: Outcome, direct: Outcome) -> None:

@@ -6,6 +6,7 @@ sessions then suffer the same change of master.
 
 import itertools
 import re
+import subprocess
 from collections import Counter, defaultdict
 from concurrent.futures import Future, ThreadPoolExecutor, wait
 from pathlib import Path
@@ -110,6 +111,18 @@ class Change:
         was_cut = any(trial.interruption and "XA " in trial.script.steps[len(trial.replies)].sql for trial in self.trials)
         return was_cut and "may disagree about the XA transactions" in self.old_master.log.read_text(errors="replace")
 
+    def has_irreversible_write(self) -> bool:
+        """Whether a racing session has left a write that only the old master's replaced binlog has, and that MariaDB cannot roll back."""
+        files = sorted(self.old_master.data.glob("cut-off/replaced-*/*.[0-9]*"))
+        if not files:
+            return False
+        with Client(database_socket(self.bed.master())) as client:
+            held = re.search(rf"0-{self.old_master.number}-(\d+)", client.value("SELECT @@gtid_binlog_state") or "")
+        events = subprocess.run(["mariadb-binlog", "--no-defaults", *files], capture_output=True, check=False).stdout.decode(errors="replace")
+        tail = [flags.split() for number, flags in re.findall(r"\tGTID 0-\d+-(\d+)(.*)", events) if held and int(number) > int(held[1])]
+        print(f"  note on the kill: only the old master had groups with these flags: {tail}", flush=True)
+        return any("trans" not in flags or "ddl" in flags for flags in tail)
+
     def open_transactions(self) -> str:
         sql = "SELECT ID, DB, trx_state, INFO FROM information_schema.INNODB_TRX JOIN information_schema.PROCESSLIST ON ID = trx_mysql_thread_id"
         with Client(database_socket(self.old_master)) as client:
@@ -181,7 +194,7 @@ def check(bed: Testbed, seed: int, may_rebuild_killed_master: bool = False) -> s
         if change.excuses_rebuild():
             excused.append(change.old_master)
             results.append("an interrupted XA transaction made the old master rebuild itself")
-        elif kind == "kill" and may_rebuild_killed_master:
+        elif kind == "kill" and (may_rebuild_killed_master or change.has_irreversible_write()):
             excused.append(change.old_master)
         kill = change
     require(not failures, "\n".join(failures))
