@@ -48,7 +48,9 @@ class ChangeGenerator:
         kinds: list[Callable[[], str]] = [self.create, self.create, self.alter, self.alter, self.write, self.write, self.other, self.program,
                                           self.account, self.account, self.session]
         sql = self.dice.choice(kinds)()
-        return sql, "latin1" if max(sql) < "\u0100" and self.dice.random() < 0.25 else "utf8mb4"
+        is_latin1 = max(sql) < "\u0100" and self.dice.random() < 0.25
+        # A replica would garble the return type. See Docs/MariaDBBugs.md.
+        return (sql.replace("RETURNS ENUM('é'", "RETURNS ENUM('e'"), "latin1") if is_latin1 else (sql, "utf8mb4")
 
     def session(self) -> str:
         return f"SET {self.dice.choice(SESSIONS)}"

@@ -81,10 +81,11 @@ package enum DefinitionQueries {
             """
     }
 
+    /// The server logs a routine's comment in UTF-8, and a replica reads it in the client's character set.
     private static func routinesSQL(_ scope: DefinitionScope) -> String {
         let definition: String = digest(
             "param_list", "SUBSTRING_INDEX(returns, ' CHARSET', 1)", "body", "definer", "security_type", "is_deterministic", "sql_data_access",
-            "comment", "aggregate", loggedMode("sql_mode"))
+            "IF(character_set_client LIKE 'utf8%', comment, '')", "aggregate", loggedMode("sql_mode"))
         return "SELECT LOWER(type), db, name, \(definition), NULL FROM mysql.proc WHERE \(condition(scope, "db", "name"))"
     }
 

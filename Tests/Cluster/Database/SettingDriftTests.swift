@@ -6,8 +6,8 @@ extension LongTier {
     @Suite struct SettingDriftTests {
         private static let onEach = [
             "SET GLOBAL binlog_format = 'STATEMENT'", "SET GLOBAL binlog_row_image = 'MINIMAL'", "SET GLOBAL binlog_checksum = 'NONE'",
-            "SET GLOBAL gtid_strict_mode = OFF", "SET GLOBAL gtid_domain_id = 5", "SET GLOBAL server_id = 4000000000",
-            "SET GLOBAL max_connections = 10", "SET GLOBAL init_connect = 'SELECT 1'", "SET GLOBAL init_slave = ''",
+            "SET GLOBAL gtid_strict_mode = OFF", "SET GLOBAL gtid_domain_id = 5", "SET GLOBAL max_connections = 10",
+            "SET GLOBAL server_id = 4000000000", "SET GLOBAL init_connect = 'SELECT 1'", "SET GLOBAL init_slave = ''",
             "SET GLOBAL slave_exec_mode = 'IDEMPOTENT'", "SET GLOBAL expire_logs_days = 1", "SET GLOBAL log_bin_trust_function_creators = OFF",
         ]
         private static let onMaster = [

@@ -162,10 +162,10 @@ extension LongTier {
                 nonisolated(unsafe) let driver = try Driver(cluster.master, database: "d")
                 try driver.refused(1050, "CREATE TABLE t (i INT PRIMARY KEY)")
                 try driver.run("ALTER TABLE t COMMENT 'done'")
-                // The connection of this statement is killed while it waits for a lock.
+                // The connection of this statement is killed while it waits for a lock. With WAIT, no probe waits in its place.
                 let (holder, waiter) = (try Driver(cluster.master, database: "d"), try cluster.master.connect())
                 for sql in ["BEGIN", "SELECT * FROM t"] { try holder.run(sql) }
-                try waiter.send("TRUNCATE d.t\n")
+                try waiter.send("TRUNCATE d.t WAIT 60\n")
                 let thread = try waitFor("it waits") {
                     Int(try cluster.master.root("SELECT ID FROM information_schema.PROCESSLIST WHERE STATE LIKE '%metadata lock'"))
                 }

@@ -196,6 +196,8 @@ extension ClusterTier {
             ]
             try Cluster.runWithSchema(schema, ["failover": #"{"mode": "automatic", "databaseTimeoutMs": 60000}"#]) { cluster in
                 let client = try Driver(cluster.master, database: "d")
+                // A replica garbles this comment.
+                for sql in ["SET NAMES latin1", "CREATE PROCEDURE noted() COMMENT 'größe' DO 1", "SET NAMES utf8mb4"] { try client.run(sql) }
                 let lock = try Driver(socket: cluster.slave(2).socket, user: "root")
                 let end = ContinuousClock.now + .seconds(8)
                 for number in 1... {
