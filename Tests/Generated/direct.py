@@ -19,9 +19,6 @@ from .workload import Channel, Step, WorkloadGenerator
 
 SCRIPTS, STEPS_MIN = 6, 70
 VOLATILE = re.compile(r"volatile:[^']*")
-STATUS = re.compile(r"(?<=status=)\d+")
-# The server sets these status flags if the optimizer has chosen no index, which depends on its statistics.
-PLAN_FLAGS = 16 | 32
 MASTER_ADDRESS = re.compile(r"(?<=the master at )[\d.]+:\d+")
 
 
@@ -83,9 +80,8 @@ def play_all(binary: str, scripts: list[Script], is_direct: bool) -> tuple[list[
 
 
 def masked(reply: Reply) -> str:
-    """The clock, RAND() and UUID() differ in each execution, and the master's address and the plans in each cluster. Nothing else may."""
-    text = STATUS.sub(lambda status: str(int(status[0]) & ~PLAN_FLAGS), repr(reply))
-    return VOLATILE.sub("<volatile>", CLOCK.sub("<clock>", MASTER_ADDRESS.sub("<address>", text)))
+    """The clock, RAND() and UUID() differ in each execution, and the master's address in each cluster. Nothing else may."""
+    return VOLATILE.sub("<volatile>", CLOCK.sub("<clock>", MASTER_ADDRESS.sub("<address>", repr(reply))))
 
 
 def compare(script: Script, general: Outcome, direct: Outcome) -> None:

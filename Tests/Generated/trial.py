@@ -60,10 +60,7 @@ def check_status_flags(client: Client, failure: Reply) -> None:
     # One server also refuses ROLLBACK within an XA transaction.
     if rollback.error != 1399:
         require(not rollback.error and not rollback.status & IN_TRANS, f"ROLLBACK after the error got {rollback}")
-        after = client.run("SELECT 1")
-        # Such a refusal can precede a switchover, which then waits for the ROLLBACK, and only afterwards loses state that cannot move.
-        is_lost_later = after.error in FATAL and failure.error == DIAGNOSTICS_GONE and is_flagged
-        require(not after.error or is_lost_later, f"a statement after ROLLBACK got {after}")
+        require(not (after := client.run("SELECT 1")).error, f"a statement after ROLLBACK got {after}")
 
 
 class Trial:
