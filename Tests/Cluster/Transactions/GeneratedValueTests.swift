@@ -55,8 +55,10 @@ extension ClusterTier {
 
         @Test(arguments: [false, true]) func `a commit whose connection is killed is stored once`(isAutocommit: Bool) throws {
             try Cluster.runWithGateway(["CREATE TABLE t (id INT AUTO_INCREMENT PRIMARY KEY)"], Self.slowElections) { cluster, session in
-                nonisolated(unsafe) let driver = try isAutocommit ? session("DO 0") : session("BEGIN", "INSERT INTO t VALUES ()")
                 let root = try Driver(socket: cluster.master.data + "/mariadb.sock", user: "root")
+                // The server ends the wait below if anyone waits for the commit's locks. So the expiry of outcomes must stop at an earlier row.
+                for sql in ["BEGIN", "INSERT INTO ddbnode.outcomes (id, at_ms) VALUES ('ddbnode:0', 0)"] { try root.run(sql) }
+                nonisolated(unsafe) let driver = try isAutocommit ? session("DO 0") : session("BEGIN", "INSERT INTO t VALUES ()")
                 // A KILL closes the socket at once, but does not end this wait.
                 try root.run("SET GLOBAL binlog_commit_wait_count = 100, binlog_commit_wait_usec = 3000000")
                 let commit = Background { try driver.run(isAutocommit ? "INSERT INTO t VALUES ()" : "COMMIT") }
