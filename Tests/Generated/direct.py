@@ -14,7 +14,7 @@ from .client import Client, Reply
 from .contents import Contents, read_contents
 from .renaming import CLOCK, Renaming
 from .schema import Profile, Schema, SchemaGenerator
-from .testbed import SETTINGS, Testbed, connect, create, database_socket, testbed
+from .testbed import SETTINGS, SMALL, Testbed, connect, create, database_socket, testbed
 from .workload import Channel, Step, WorkloadGenerator
 
 SCRIPTS, STEPS_MIN = 6, 70
@@ -73,7 +73,9 @@ def direct_count(node: Node) -> int:
 
 def play_all(binary: str, scripts: list[Script], is_direct: bool) -> tuple[list[Outcome], list[int]]:
     """Returns the outcomes, and the numbers of direct statements on the master and on the slave."""
-    with testbed(binary, {"session": SETTINGS["session"] | {"directPath": is_direct}}) as bed:
+    # A reply's status shows whether the plan has used an index, which would depend on when InnoDB updates its statistics.
+    database = {"options": SMALL | {"innodb_stats_auto_recalc": "OFF"}}
+    with testbed(binary, {"database": database, "session": SETTINGS["session"] | {"directPath": is_direct}}) as bed:
         outcomes = [play(bed, script) for script in scripts]
         bed.catch_up()
         return outcomes, [direct_count(node) for node in (bed.master(), bed.slaves()[0])]

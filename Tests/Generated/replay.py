@@ -133,6 +133,8 @@ class Change:
             self.old_master.run(f".switchover {self.slaves[0].number}")
         else:
             self.old_master.power_off()
+        for trial in self.trials:
+            trial.has_changed.set()
         return self.bed.master()
 
     def route(self, node: Node, master: Node) -> str:

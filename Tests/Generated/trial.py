@@ -5,6 +5,7 @@ import itertools
 import re
 from dataclasses import dataclass, replace
 from pathlib import Path
+from threading import Event
 
 from ScriptHarness.checks import CheckError, require
 from ScriptHarness.cluster import Node
@@ -40,7 +41,7 @@ def is_interruption(reply: Reply) -> bool:
     return reply.error in INTERRUPTIONS or (reply.error not in (0, NOT_REPEATABLE) and bool(NODE_ERROR.match(reply.message)))
 
 
-def check_status_flags(client: Client, failure: Reply) -> None:
+def check_status_flags(client: Client, failure: Reply, has_changed: Event | None = None) -> None:
     """Drivers take IN_TRANS from the last OK packet. After an error it must be true, and ROLLBACK must succeed and clear it."""
     ping = client.ping()
     if ping.error in FATAL:
@@ -50,6 +51,8 @@ def check_status_flags(client: Client, failure: Reply) -> None:
     if state.error in FATAL and failure.error == DIAGNOSTICS_GONE:
         # The refused statement never reached the master, so the next one is the first to report state that cannot move.
         return None
+    # A refusal that has not come from the change may be followed by the change, and so by its error.
+    precedes_change = failure.error == DIAGNOSTICS_GONE and not state.error and has_changed is not None and not has_changed.is_set()
     is_flagged = bool(ping.status & IN_TRANS)
     if state.error:
         # A driver skips ROLLBACK if the flag is clear, and its session would then refuse statements forever.
@@ -60,7 +63,8 @@ def check_status_flags(client: Client, failure: Reply) -> None:
     # One server also refuses ROLLBACK within an XA transaction.
     if rollback.error != 1399:
         require(not rollback.error and not rollback.status & IN_TRANS, f"ROLLBACK after the error got {rollback}")
-        require(not (after := client.run("SELECT 1")).error, f"a statement after ROLLBACK got {after}")
+        after = client.run("SELECT 1")
+        require(not after.error or (precedes_change and after.error in FATAL), f"a statement after ROLLBACK got {after}")
 
 
 class Trial:
@@ -74,6 +78,7 @@ class Trial:
         self.problem = ""
         self.pauses_in_transaction = self.awaits_other_client = False
         self.client: Client | None = None
+        self.has_changed = Event()
 
     def create_schema(self, master: Node) -> None:
         with connect(master) as client:
@@ -96,7 +101,7 @@ class Trial:
                 reply = self.run_as_other(step) if step.channel is Channel.OTHER else step.run(client, self.database)
                 if is_interruption(reply):
                     self.interruption = reply
-                    check_status_flags(client, reply)
+                    check_status_flags(client, reply, self.has_changed)
                 else:
                     self.replies.append(reply)
         except (CheckError, OSError) as error:
