@@ -14,11 +14,14 @@ from .client import Client, Reply
 from .contents import Contents, read_contents
 from .renaming import CLOCK, Renaming
 from .schema import Profile, Schema, SchemaGenerator
-from .testbed import SETTINGS, SMALL, Testbed, connect, create, database_socket, testbed
+from .testbed import SETTINGS, Testbed, connect, create, database_socket, testbed
 from .workload import Channel, Step, WorkloadGenerator
 
 SCRIPTS, STEPS_MIN = 6, 70
 VOLATILE = re.compile(r"volatile:[^']*")
+STATUS = re.compile(r"(?<=status=)\d+")
+# The server sets these status flags if the optimizer has chosen no index, which depends on when InnoDB purges rows and updates its statistics.
+PLAN_FLAGS = 16 | 32
 MASTER_ADDRESS = re.compile(r"(?<=the master at )[\d.]+:\d+")
 
 
@@ -73,17 +76,16 @@ def direct_count(node: Node) -> int:
 
 def play_all(binary: str, scripts: list[Script], is_direct: bool) -> tuple[list[Outcome], list[int]]:
     """Returns the outcomes, and the numbers of direct statements on the master and on the slave."""
-    # A reply's status shows whether the plan has used an index, which would depend on when InnoDB updates its statistics.
-    database = {"options": SMALL | {"innodb_stats_auto_recalc": "OFF"}}
-    with testbed(binary, {"database": database, "session": SETTINGS["session"] | {"directPath": is_direct}}) as bed:
+    with testbed(binary, {"session": SETTINGS["session"] | {"directPath": is_direct}}) as bed:
         outcomes = [play(bed, script) for script in scripts]
         bed.catch_up()
         return outcomes, [direct_count(node) for node in (bed.master(), bed.slaves()[0])]
 
 
 def masked(reply: Reply) -> str:
-    """The clock, RAND() and UUID() differ in each execution, and the master's address in each cluster. Nothing else may."""
-    return VOLATILE.sub("<volatile>", CLOCK.sub("<clock>", MASTER_ADDRESS.sub("<address>", repr(reply))))
+    """The clock, RAND() and UUID() differ in each execution, and the master's address and the plans in each cluster. Nothing else may."""
+    text = STATUS.sub(lambda status: str(int(status[0]) & ~PLAN_FLAGS), repr(reply))
+    return VOLATILE.sub("<volatile>", CLOCK.sub("<clock>", MASTER_ADDRESS.sub("<address>", text)))
 
 
 def compare(script: Script, general: Outcome, direct: Outcome) -> None:
