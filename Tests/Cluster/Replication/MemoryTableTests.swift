@@ -126,8 +126,9 @@ extension ClusterTier {
         @Test func `a node that dies while it skips row errors is strict again, and verify finds what the skipping has hidden`() throws {
             try run { cluster in
                 let (client, slave) = (try cluster.master.connect(), cluster.slave(1))
-                try slave.root("SET sql_log_bin=0; DELETE FROM d.`my rows`; DELETE FROM d.kept")
-                for sql in ["BEGIN", "UPDATE d.`my rows` SET v = 8", "UPDATE d.kept SET id = 8", "COMMIT"] { try client.ok(sql) }
+                // A new master sends the other MEMORY table's rows again, at any moment.
+                try slave.root("SET sql_log_bin=0; DELETE FROM d.watched; DELETE FROM d.kept")
+                for sql in ["BEGIN", "UPDATE d.watched SET id = 8", "UPDATE d.kept SET id = 8", "COMMIT"] { try client.ok(sql) }
                 try cluster.waitForSlaves()
                 try #require(try slave.root("SELECT @@GLOBAL.slave_exec_mode") == "IDEMPOTENT")
                 slave.kill()

@@ -16,7 +16,8 @@ extension LongTier {
                 """
                 cd \(Processes.quoted(directory)) && apt-get -qq download \(package) && dpkg-deb --fsys-tarfile \(package)_*.deb \
                 | tar -xO ./usr/share/\(file) | gzip -dcf >schema.sql && rm ./*.deb \
-                && sed -i -E '/^DELIMITER [^;]/,/^DELIMITER ;/ { /^DELIMITER/d; s,;?(//|[$][$])$,;, }' schema.sql
+                && sed -i -E '/^DELIMITER [^;]/,/^DELIMITER ;/ { /^DELIMITER/d; s,;?(//|[$][$])$,;, }' schema.sql \
+                && sed -i -z 's/;\\n;/;/g' schema.sql
                 """)
             try #require(ended.code == 0, "\(package): \(ended.output)")
             return try #require(Files.text(directory + "/schema.sql"))
