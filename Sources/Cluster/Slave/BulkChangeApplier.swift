@@ -55,7 +55,11 @@ import Replication
 
     /// Called when the local binlog server has stopped before a bulk change.
     func examine(_ change: BulkChange) {
-        guard current == nil else { return }
+        if let current {
+            // After a failure, the database asks for earlier transactions again, and the current change would wait for those forever.
+            guard change.gtid.sequence < current.gtid.sequence, context.appliedPosition.value.sequence < change.gtid.sequence else { return }
+            context.appliedPosition.cancel(wait.take())
+        }
         current = change
         // An earlier DDL statement may still change the keys.
         awaitApplied(change.gtid.sequence - 1) { [self] in

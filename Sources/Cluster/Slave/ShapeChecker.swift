@@ -25,6 +25,7 @@ import SystemIO
     private let window: ApplyWindow
     /// The check in progress. Cancelling it ends all of its steps.
     private var task: Task<Void, Never>?
+    private var checkedSequence: UInt64 = 0
 
     init(_ context: NodeContext, _ window: ApplyWindow) {
         self.context = context
@@ -38,7 +39,10 @@ import SystemIO
     }
 
     func examine(_ check: ShapeCheck) {
-        guard task == nil, window.shapeApproval?.gtid != check.gtid else { return }
+        // After a failure, the database asks for earlier transactions again, and the check in progress would wait for those forever.
+        guard task == nil || check.gtid.sequence < checkedSequence, window.shapeApproval?.gtid != check.gtid else { return }
+        task?.cancel()
+        checkedSequence = check.gtid.sequence
         task = Task {
             await awaitApplied(check.ddlSequence)
             let approval: ShapeApproval? = check.shapes.isEmpty ? nil : await awaitApproval(of: check)

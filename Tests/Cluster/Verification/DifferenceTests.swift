@@ -55,6 +55,19 @@ extension ClusterTier {
             }
         }
 
+        @Test func `a slave rebuilds if it fails at a row while later rows wait for DDL`() throws {
+            try Cluster.runWithSchema(Self.schema) { cluster in
+                try waitUntilCompared(cluster)
+                try waitUntilWell(cluster)
+                try cluster.slave(1).root("SET sql_log_bin = 0; DELETE FROM d.customer")
+                let client = try cluster.master.connect()
+                for sql in ["DELETE FROM d.customer", "CREATE TABLE d.later (id INT PRIMARY KEY)", "INSERT INTO d.later VALUES (1)"] {
+                    try client.ok(sql)
+                }
+                try waitUntil("the slave has the later row", within: 90) { (try? cluster.slave(1).root("SELECT id FROM d.later")) == "1" }
+            }
+        }
+
         @Test func `a table is compared once its definition is equal again`() throws {
             try Cluster.runWithSchema(Self.schema) { cluster in
                 try cluster.waitForSlaves()
