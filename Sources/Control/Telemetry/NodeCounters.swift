@@ -27,6 +27,7 @@ package struct LoopCounters: Sendable {
     package var statementsByGroup = StatementGroup.allCases.map { _ in StatementCounters() }
     package var slowStatementCount = 0
     package var directStatementCount: Int = 0
+    package var parkedSessionCount: Int = 0
     /// The transactions that were lost with a master, by whether their replay succeeded.
     package var completedReplayCount = 0, failedReplayCount = 0
     /// How late the event loop's timer fired, sampled once a second.
@@ -38,6 +39,7 @@ package struct LoopCounters: Sendable {
         for group in statementsByGroup.indices { statementsByGroup[group].add(other.statementsByGroup[group]) }
         slowStatementCount += other.slowStatementCount
         directStatementCount += other.directStatementCount
+        parkedSessionCount += other.parkedSessionCount
         completedReplayCount += other.completedReplayCount
         failedReplayCount += other.failedReplayCount
         timerDelays.add(other.timerDelays)

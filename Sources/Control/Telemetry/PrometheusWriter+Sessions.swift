@@ -10,6 +10,7 @@ extension PrometheusWriter {
         writeCounters("statements_forwarded", "Statements forwarded to the master.", groups.map { ($0, $1.forwardedCount) })
         writeCounters("slow_statements", "Statements that took log.slowMs or longer.", [("", all.slowStatementCount)])
         writeCounters("direct_statements", "Statements of this node's clients that took the direct path.", [("", all.directStatementCount)])
+        writeCounters("sessions_parked", "Times that a session gave its database connection to another.", [("", all.parkedSessionCount)])
         writeCounters("replays_completed", "Transactions that continued on a new master.", [("", all.completedReplayCount)])
         writeCounters("replays_failed", "Transactions whose replay on a new master failed.", [("", all.failedReplayCount)])
         writeGauge("sessions", "Connected clients.", clientCount)

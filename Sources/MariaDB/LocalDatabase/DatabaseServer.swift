@@ -132,7 +132,11 @@ import TLS
         options.rollsBackWaitingCommits = start.rollsBackWaitingCommits
         options.program = settings.database.serverProgramPath
         options.installProgram = settings.database.installProgramPath
-        options.operatorSettings = settings.database.options.map { ServerSetting(name: $0.name, value: $0.value) }
+        // Each connection caches prepared statements. The first term is MariaDB's default.
+        let preparedMax: Int = 16_382 + PoolLimits.cachedStatementsMax * settings.pool.connectionsMax
+        options.operatorSettings =
+            [ServerSetting(name: "max-prepared-stmt-count", value: "\(preparedMax)")]
+            + settings.database.options.map { ServerSetting(name: $0.name, value: $0.value) }
         // This option comes after the operator's options, so that it overrides them.
         options.operatorSettings.append(ServerSetting(name: "init-slave", value: SessionVariables.applierSetupSQL))
         // The setup statement turns logging on in a single applier thread. Parallel workers do not run it.

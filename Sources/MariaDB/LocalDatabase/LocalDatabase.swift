@@ -60,7 +60,13 @@ package import NodeConfig
     package var temporaryIndexes: TemporaryIndexAdmin { TemporaryIndexAdmin(connection: indexConnection) }
     package var shapes: ShapeAdmin { ShapeAdmin(connection: unloggedConnection) }
     package var blockingReaders: BlockingReaderAdmin { BlockingReaderAdmin(connection: readerConnection, isPrivate: isPrivate) }
-    package var accounts: AccountAdmin { AccountAdmin(control: control, unlogged: unloggedConnection, schema: schema.shared) }
+    package var accounts: AccountAdmin {
+        AccountAdmin(control: control, unlogged: unloggedConnection, schema: schema.shared, procedure: connectionIDProcedure)
+    }
+    /// Nil unless the database is private.
+    package var connectionIDProcedure: ConnectionIDProcedure? {
+        isPrivate ? server.map { ConnectionIDProcedure(administrator: $0.administratorLogin) } : nil
+    }
     package var logOrigin: LogOrigin { LogOrigin(control, directory: dataDirectory, isPrivate: isPrivate) }
 
     /// Replaces the binlog by an empty one that follows `state`, the last transaction of each writer, oldest first.

@@ -75,8 +75,8 @@ package struct ExportedFiles {
         try connection.run(
             "REPLACE INTO mysql.roles_mapping SELECT 'localhost', 'root', Role, 'Y' FROM mysql.roles_mapping WHERE LEFT(User, 8) = 'ddbnode_' AND Admin_option = 'Y'",
             "DELETE FROM mysql.columns_priv WHERE Db = 'ddbnode'", "DELETE FROM mysql.tables_priv WHERE Db = 'ddbnode'",
-            "DELETE FROM mysql.db WHERE Db = 'ddbnode'",
-            "DELETE FROM mysql.gtid_slave_pos", "FLUSH PRIVILEGES")
+            "DELETE FROM mysql.db WHERE Db = 'ddbnode'", "DELETE FROM mysql.procs_priv WHERE Db = 'ddbnode'",
+            "DELETE FROM mysql.proc WHERE db = 'sys' AND LEFT(name, 8) = 'ddbnode_'", "DELETE FROM mysql.gtid_slave_pos", "FLUSH PRIVILEGES")
         for account in accounts {
             let name: String = account.map(Quoting.identifier).joined(separator: "@")
             try connection.run(definers.contains(account.joined(separator: "@")) ? "ALTER USER \(name) ACCOUNT LOCK" : "DROP USER \(name)")

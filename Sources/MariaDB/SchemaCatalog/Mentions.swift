@@ -1,7 +1,7 @@
 /// The names in a statement or a definition. It overestimates, because it ignores case and syntax.
 ///
 /// A statement reaches an object only by naming it, or by naming an object whose definition does. Only a procedure can run dynamic SQL.
-package struct Mentions: Sendable {
+package struct Mentions: Hashable, Sendable {
     /// A statement's other bytes are in an unknown character set, so this word stands for every name that is not ASCII.
     static let anyForeignName: String = "\u{1}"
     /// The server ignores accents in the names of routines, so this word stands for all of them.

@@ -10,9 +10,20 @@ package struct SchemaIndex: Sendable {
         /// The text begins only with views, as a query that calls nothing does.
         case fromViews
         case routines
-        case fromFunctions
-        /// The routines that begin with this count of their caller.
+        /// The text begins with the views that it names, with the tables too if it writes, and with the functions that it calls.
+        case fromStatement(isWrite: Bool, calls: Mentions)
+        /// The routines that begin with this count of their caller, and the views that they name.
         case inheriting(EarlierCounts)
+        /// The views that a text names, also the tables' triggers if it writes, and the routines that inherit the count from those.
+        case inheritingThroughTables(EarlierCounts, isWrite: Bool)
+
+        fileprivate var onward: Path {
+            switch self {
+            case .fromViews, .fromStatement: .all
+            case .inheritingThroughTables(let count, _): .inheriting(count)
+            case .all, .routines, .inheriting: self
+            }
+        }
     }
 
     package struct Reach: Sendable {
@@ -58,17 +69,26 @@ package struct SchemaIndex: Sendable {
     }
 
     package mutating func reach(of text: Mentions, along path: Path) -> Reach {
-        let onward: Path = path == .fromViews ? .all : path == .fromFunctions ? .routines : path
-        let ignored: SchemaTraits = onward == .all ? [] : .staleTable
+        let onward: Path = path.onward
+        let ignored: SchemaTraits = onward == path && path != .all ? .staleTable : []
+        if case .inheritingThroughTables(let count, _) = path, text.words == nil {
+            let trait: SchemaTraits = SchemaTraits(reading: count)
+            return Reach(traits: objects(with: trait).contains { objects[.table($0.name)]?.traits.contains(trait) == true } ? trait : [])
+        }
         guard text.words != nil else { return Reach(traits: traits.subtracting(ignored), sequences: Set(objects(with: .sequence).map(\.name))) }
         var all: Reach = Reach(traits: wideStaleness.subtracting(ignored))
-        for object in named(by: text, along: path) {
+        var starts: [SchemaScope] = named(by: text, along: path)
+        if case .fromStatement(_, let calls) = path {
+            starts += named(by: calls, along: .routines).filter { objects[$0]?.traits.isDisjoint(with: [.function, .staleRoutine]) == false }
+        }
+        for object in starts {
             let start: Start = Start(object: object, path: onward)
             let found: Reach = reaches[start] ?? walk(from: start)
             reaches[start] = found
             all.traits.formUnion(found.traits)
             all.sequences.formUnion(found.sequences)
         }
+        all.traits.addComparison()
         return all
     }
 
@@ -77,10 +97,15 @@ package struct SchemaIndex: Sendable {
         while let object = pending.popLast().flatMap({ objects[$0] }) {
             reach.traits.formUnion(object.traits)
             if object.traits.contains(.sequence) { reach.sequences.insert(object.name) }
-            let texts: [Mentions] = if case .inheriting(let count) = start.path { object.callees(inheriting: count) } else { object.mentions }
-            pending += texts.flatMap { named(by: $0, along: start.path) }.filter { seen.insert($0).inserted }
+            pending += successors(of: object, along: start.path).filter { seen.insert($0).inserted }
         }
         return reach
+    }
+
+    private func successors(of object: SchemaObject, along path: Path) -> [SchemaScope] {
+        guard case .inheriting(let count) = path else { return object.mentions.flatMap { named(by: $0, along: path) } }
+        let views: [SchemaScope] = object.mentions.flatMap { named(by: $0, along: .fromViews) }
+        return views + object.callees(inheriting: count).flatMap { named(by: $0, along: path) }
     }
 
     private func named(by text: Mentions, along path: Path) -> [SchemaScope] {
@@ -95,8 +120,8 @@ package struct SchemaIndex: Sendable {
             switch path {
             case .all: true
             case .routines, .inheriting: $0.kind == .routines
-            case .fromViews: objects[$0]?.traits.isDisjoint(with: [.view, .staleTable]) == false
-            case .fromFunctions: objects[$0]?.traits.isDisjoint(with: [.function, .staleRoutine]) == false
+            case .inheritingThroughTables(_, isWrite: true), .fromStatement(isWrite: true, _): $0.kind != .routines
+            case .fromViews, .inheritingThroughTables, .fromStatement: objects[$0]?.traits.isDisjoint(with: [.view, .staleTable]) == false
             }
         }
     }

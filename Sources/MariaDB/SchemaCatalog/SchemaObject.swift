@@ -26,8 +26,17 @@ package struct SchemaObject: Sendable {
         zip(openings(for: count), mentions).map { opening, all in opening.map { Mentions($0.calledNames, in: Array(name.database.utf8)) } ?? all }
     }
 
+    /// Most definitions that name a count have replaced their caller's by then.
+    private mutating func removeOwnCounts() {
+        for count in EarlierCounts.all.members where traits.contains(SchemaTraits(reading: count)) {
+            if openings(for: count).allSatisfy({ $0?.readsCount == false }) { traits.remove(SchemaTraits(reading: count)) }
+        }
+    }
+
     private func openings(for count: EarlierCounts) -> [ProgramOpening?] {
-        bodies.map { ProgramOpening(Array($0.text.utf8), for: count, mode: LexicalMode(sqlMode: $0.sqlMode)) }
+        bodies.map {
+            ProgramOpening(Array($0.text.utf8), isTrigger: traits.contains(.hasTrigger), for: count, mode: LexicalMode(sqlMode: $0.sqlMode))
+        }
     }
 
     // MARK: Reading
@@ -36,14 +45,21 @@ package struct SchemaObject: Sendable {
     private static let patterns: [SchemaTraits: String] = [
         .readsLastValue: "(?<![[:alpha:]_$])(lastval|currval|previous[[:space:]]+value)(?![[:alnum:]_$])",
         // The server stores the call of a stored function as `name`(…).
-        .sessionView: "(last_insert_id|row_count|found_rows|connection_id|lastval|nextval)[(]|`[(]",
+        .sessionView: "(last_insert_id|row_count|found_rows|connection_id|lastval|nextval|get_lock)[(]|`[(]",
         .runsDynamicSQL: "(?<![[:alpha:]_$])execute(?![[:alnum:]_$])",
         .leavesState: "@|get_lock|temporary|prepare|execute|transaction[[:space:]]+(isolation|read)|nextval|next[[:space:]]+value|sys`?[.]",
-        .leavesMoreThanVariables: "temporary|get_lock|prepare|execute|transaction[[:space:]]+(isolation|read)|set[[:space:]]+role",
+        .leavesMoreThanVariables: """
+        temporary|get_lock|prepare|execute|transaction[[:space:]]+(isolation|read)|set[[:space:]]+role\
+        |(?<![[:alnum:]_$])(timestamp|insert_id|rand_seed[12])`?[[:space:]]*:?=
+        """,
         .assignsVariable: """
         (?<!@)@[^@=;]{1,66}:=|(set|diagnostics|condition[[:space:]]+[^[:space:]]+|,)[[:space:]]*@[[:alnum:]_$.`]+[[:space:]]*=\
-        |into[[:space:]]*([[:alnum:]_$`]+[[:space:]]*,[[:space:]]*)*@|call[[:space:]][^;]*[(,][[:space:]]*@[^@]
+        |(into|[*]/|(#|--[[:space:]]).*[[:cntrl:]])[[:space:]]*([[:alnum:]_$.`]*[[:space:]]*,[[:space:]]*)*@[^@]|call[[:space:]][^;]*[(,][[:space:]]*@[^@]
         """,
+        .takesLockOrRole: "(?<![[:alnum:]_$])(get_lock|set[[:space:]]+role)(?![[:alnum:]_$])",
+        .createsTemporaryTable: "(?<![[:alpha:]_$])(?<!drop )temporary([[:space:]]+(table|sequence)|[[:space:]]*[/#*-])",
+        .readsConnectionID: "(?<![[:alpha:]_$.])connection_id`?[[:space:]]*[(/]|pseudo_thread_id",
+        .usesThreadIDs: "(?<![[:alpha:]_$])(processlist(_id)?|trx_mysql_thread_id|metadata_lock_info|is_used_lock|kill)(?![[:alnum:]_$])",
         .changesAccounts: "(?<![[:alnum:]_$])(grant|revoke|replace[[:space:]]+(user|role))(?![[:alnum:]_$])",
         .defines: """
         (?<![[:alnum:]_$])((create|drop)(?![[:space:]]+temporary[[:space:]])|alter|truncate(?![[:space:]]*[(])|rename|grant|revoke\
@@ -65,6 +81,7 @@ package struct SchemaObject: Sendable {
     private mutating func addDefinition(_ row: [String?]) {
         mentions.append(Mentions(definition: row[2] ?? "", in: name.database))
         traits.formUnion(SchemaTraits(rawValue: row[3].flatMap { UInt32($0) } ?? 0))
+        traits.addComparison()
     }
 
     /// `body_utf8` lacks the escapes of its strings. `body` has the client's character set, and any byte is valid in latin1.
@@ -72,7 +89,8 @@ package struct SchemaObject: Sendable {
         let traits: SchemaTraits = SchemaTraits(patterns.keys).subtracting(.sessionView)
         return """
             SELECT db, name, \(fields("IF(db = 'sys', '', body_utf8)", traits)), type, IF(db = 'sys', '', CONVERT(body USING latin1)), sql_mode, \
-            CONVERT(WEIGHT_STRING(name) USING ucs2) FROM mysql.proc WHERE \(scope.condition("db", "name")) AND (db <> 'sys' OR type = 'PROCEDURE')
+            CONVERT(WEIGHT_STRING(name) USING ucs2) FROM mysql.proc WHERE \(scope.condition("db", "name")) AND (db <> 'sys' OR type = 'PROCEDURE') \
+            AND db <> 'ddbnode' AND NOT (db = 'sys' AND LEFT(name, 8) = 'ddbnode_')
             """
     }
 
@@ -84,29 +102,37 @@ package struct SchemaObject: Sendable {
                 routine.bodies.append((row[5] ?? "", row[6] ?? ""))
                 routine.plainName = row[7]
                 if row[4] != "PROCEDURE" { routine.traits.insert(.function) }
+                if row[4] == "PACKAGE BODY", mayDeclareVariables(row[2] ?? "") {
+                    routine.traits.formUnion([.leavesState, .leavesMoreThanVariables, .assignsVariable])
+                }
             }
-            for count in EarlierCounts.all.members where routine.traits.contains(SchemaTraits(reading: count)) {
-                if routine.openings(for: count).allSatisfy({ $0?.readsCount == false }) { routine.traits.remove(SchemaTraits(reading: count)) }
-            }
+            routine.removeOwnCounts()
             // The server's own procedures use user variables.
             if name.database == "sys" {
                 routine.traits = ["execute_prepared_stmt", "create_synonym_db"].contains(name.name) ? [.leavesState, .defines] : .leavesState
             }
             // These deallocate what they prepare. Every server has them, so every unknown text would reach the trait.
             if name.database == "mysql", ["AddGeometryColumn", "DropGeometryColumn"].contains(name.name) {
-                routine.traits.remove(.leavesMoreThanVariables)
+                routine.traits.subtract([.leavesMoreThanVariables, .assignsVariable])
             }
             return routine
         }
+    }
+
+    /// A package's variables belong to the session, and are declared before its routines.
+    private static func mayDeclareVariables(_ body: String) -> Bool {
+        body.lowercased().prefixMatch(of: #/\s*((as|is)\s+)?(function|procedure)\s/#) == nil
     }
 
     package static func tablesQuery(_ scope: SchemaScope) -> TableQuery { TableQuery(where: condition(scope), []) }
 
     /// Returns the queries for the triggers, the defaults and the views of the tables that `tablesQuery` has found.
     package static func definitionsSQL(_ scope: SchemaScope, _ tables: [TableDescription]) -> [String] {
-        let inherited: SchemaTraits = [.readsLastValue, .leavesMoreThanVariables]
+        let inherited: SchemaTraits = [
+            .readsLastValue, .leavesMoreThanVariables, .leavesHiddenState, .readsConnectionID, .usesThreadIDs, SchemaTraits(reading: .all),
+        ]
         let triggers: String = """
-            SELECT EVENT_OBJECT_SCHEMA, EVENT_OBJECT_TABLE, \(fields("ACTION_STATEMENT", inherited)), TRIGGER_NAME \
+            SELECT EVENT_OBJECT_SCHEMA, EVENT_OBJECT_TABLE, \(fields("ACTION_STATEMENT", inherited)), TRIGGER_NAME, SQL_MODE \
             FROM information_schema.TRIGGERS WHERE \(condition(scope, "EVENT_OBJECT_SCHEMA", "EVENT_OBJECT_TABLE"))
             """
         let views: String = """
@@ -116,7 +142,8 @@ package struct SchemaObject: Sendable {
         // The server would open a view's tables to list its columns, and it logs a TRUNCATE when it first opens a MEMORY table.
         let skipped: [String] = tables.filter { $0.type == "VIEW" }.map { Quoting.stringLiteral($0.name.database + "\0" + $0.name.name) }
         let isTable: String = "BINARY CONCAT(TABLE_SCHEMA, x'00', TABLE_NAME) NOT IN (\((skipped + ["''"]).joined(separator: ", ")))"
-        let defaults: String = TableQuery.columnsSQL(where: "\(condition(scope)) AND \(isTable) AND COLUMN_DEFAULT LIKE '%val(`%'")
+        let readsSession: String = "(COLUMN_DEFAULT LIKE '%val(`%' OR COLUMN_DEFAULT LIKE '%connection_id()%')"
+        let defaults: String = TableQuery.columnsSQL(where: "\(condition(scope)) AND \(isTable) AND \(readsSession)")
         return tables.isEmpty ? [] : [triggers, defaults] + (skipped.isEmpty ? [] : [views])
     }
 
@@ -130,16 +157,22 @@ package struct SchemaObject: Sendable {
             if table.engine == "MEMORY", table.hasRows { object.traits.insert(.memory) }
             for trigger in rows[0][table.name, default: []] {
                 object.addDefinition(trigger)
+                object.bodies.append((trigger[2] ?? "", trigger[5] ?? ""))
                 object.triggerNames.append(trigger[4] ?? "")
                 object.traits.insert(.hasTrigger)
             }
             for column in rows[1][table.name, default: []].map(TableDescription.Column.init) {
                 object.mentions.append(Mentions(definition: column.defaultExpression, in: table.name.database))
                 if column.defaultExpression.contains("lastval(") { object.traits.insert(.readsLastValue) }
+                if column.defaultExpression.contains("connection_id()") { object.traits.insert(.readsConnectionID) }
                 if column.defaultExpression.contains("nextval(") { object.drawingColumns.append(column) }
             }
             if !object.drawingColumns.isEmpty { object.traits.insert(.drawsByDefault) }
-            for view in rows[2][table.name, default: []] { object.addDefinition(view) }
+            for view in rows[2][table.name, default: []] {
+                object.addDefinition(view)
+                object.bodies.append((view[2] ?? "", ""))
+            }
+            object.removeOwnCounts()
             return object.traits.isEmpty && object.mentions.isEmpty ? nil : object
         }
     }

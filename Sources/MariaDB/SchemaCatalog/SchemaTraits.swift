@@ -6,7 +6,7 @@ package struct SchemaTraits: OptionSet, Hashable, Sendable {
     package init(rawValue: UInt32) { self.rawValue = rawValue }
     private init(bit: UInt32) { rawValue = 1 << bit }
 
-    /// A routine reads these counts of its caller. They take the three lowest bits.
+    /// A routine, a trigger or a view reads these counts of its caller. They take the three lowest bits.
     package init(reading counts: EarlierCounts) { rawValue = UInt32(counts.rawValue) }
 
     /// The definition has changed, and has not been read again.
@@ -37,6 +37,18 @@ package struct SchemaTraits: OptionSet, Hashable, Sendable {
     package static let defines: SchemaTraits = SchemaTraits(bit: 20)
     /// A routine may run an account statement that keeps its changes if it fails.
     package static let changesAccounts: SchemaTraits = SchemaTraits(bit: 21)
+    /// A definition may take a named lock or set a role.
+    package static let takesLockOrRole: SchemaTraits = SchemaTraits(bit: 22)
+    package static let createsTemporaryTable: SchemaTraits = SchemaTraits(bit: 23)
+    package static let readsConnectionID: SchemaTraits = SchemaTraits(bit: 24)
+    /// A definition uses the server's own IDs of its connections, as the process list and `KILL` do.
+    package static let usesThreadIDs: SchemaTraits = SchemaTraits(bit: 25)
+    /// One definition, or those that a known text reaches, have both of the last two traits.
+    package static let comparesConnectionID: SchemaTraits = SchemaTraits(bit: 26)
+    /// The server does not always report the state that an object with one of these traits leaves in its session.
+    package static let leavesHiddenState: SchemaTraits = [.assignsVariable, .takesLockOrRole, .createsTemporaryTable]
+
+    mutating func addComparison() { if isSuperset(of: [.readsConnectionID, .usesThreadIDs]) { insert(.comparesConnectionID) } }
 
     var members: [SchemaTraits] { (0..<UInt32(UInt32.bitWidth)).map(SchemaTraits.init(bit:)).filter(contains) }
 }

@@ -96,7 +96,7 @@ package enum ProtocolErrorCode: String, CaseIterable, Sendable {
         case .databaseDown: "The node's MariaDB server does not answer. The node restarts it."
         case .poolExhausted: "No database connection became free in time."
         case .diagnosticsGone:
-            "An earlier statement's warnings, counts, `LASTVAL()` or `@@last_gtid` are lost, because its connection was reused or the master "
+            "An earlier statement's warnings, counts, `LASTVAL()` or `@@last_gtid` are lost, because the session was parked or the master "
                 + "has changed."
         case .connectionLost: "The connection to the database or the master broke, and the session state on it is lost."
         case .verifyRunning: "This node is already running a verification. `.status` shows its progress."

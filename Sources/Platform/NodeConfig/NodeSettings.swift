@@ -1,4 +1,5 @@
 package import ClusterModel
+import SystemIO
 
 /// A node's validated settings, with defaults applied.
 ///
@@ -243,10 +244,18 @@ package struct DatabaseOption: Sendable, Hashable {
     }
 }
 
-/// Settings for the pool of database connections that clients share.
+/// Settings for the database connections of clients' sessions.
 package struct PoolSettings: Sendable, Equatable {
-    /// The default leaves each account more connections than the 151 of a plain server.
-    package var connectionsMax = 256
+    package var configuredConnectionsMax: Int?
+    package var connectionsMax: Int { configuredConnectionsMax ?? Self.machineConnectionsMax }
+
+    private static let machineConnectionsMax: Int = defaultConnectionsMax(
+        memoryBytes: MachineResources().memoryBytes ?? 0, descriptorsMax: MachineResources.descriptorsMax)
+
+    /// An idle connection costs the server about 130 KiB. The minimum leaves each account more connections than the 151 of a plain server.
+    package static func defaultConnectionsMax(memoryBytes: Int, descriptorsMax: Int) -> Int {
+        max(256, min(memoryBytes / (2 << 20), descriptorsMax / 4, 10_000))
+    }
 
     /// The default for an external database, whose `max_connections` the node does not set.
     static let externalConnectionsMax = 64

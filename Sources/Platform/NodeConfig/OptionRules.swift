@@ -117,7 +117,7 @@ package enum OptionRules {
             "the node routes a session by the statements it sends: remove this option, and write COMMIT AND CHAIN or COMMIT RELEASE"),
         Rule(
             "init_connect", allows: \.isEmpty,
-            "sessions share database connections: set the variables as options (character_set_server, sql_mode, …) or in the client"),
+            "a node reuses its database connections: set the variables as options (character_set_server, sql_mode, …) or in the client"),
         Rule("init_file", "the node uses the init file for its accounts: run the statements with `ddbnode console`"),
         Rule(
             "character_set_client_handshake", allows: { !isOff($0) },

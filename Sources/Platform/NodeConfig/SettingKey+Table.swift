@@ -163,8 +163,9 @@ extension SettingKey {
             "loops", \.configuredLoopCount, ValueFormat.integer(1...256).optional(), fallback: "the number of cores minus one, at least 1",
             "The number of threads that serve clients. Replication, elections and operators use one more."),
         SettingKey(
-            "pool.connectionsMax", \.pool.connectionsMax, .integer(1...10_000), reloadable: true,
-            "The maximum number of database connections for clients' statements. With an external database, the default is 64."),
+            "pool.connectionsMax", \.pool.configuredConnectionsMax, ValueFormat.integer(1...10_000).optional(), reloadable: true,
+            fallback: "one for each 2 MiB of memory and each four open files, from 256 to 10,000; 64 with an external database",
+            "The maximum number of database connections for clients' sessions. Beyond it, idle sessions are parked."),
         SettingKey(
             "pool.idleMs", \.pool.idleTimeoutMs, .integer(1000...dayMs), reloadable: true,
             "The time after which an unused database connection is closed."),

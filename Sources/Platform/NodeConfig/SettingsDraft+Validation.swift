@@ -39,7 +39,7 @@ extension SettingsDraft {
         guard isValid("role") else { return }
         settings.fillRoleDefaults()
         if settings.database.mode == .external, !isSpecified("pool.connectionsMax") {
-            settings.pool.connectionsMax = PoolSettings.externalConnectionsMax
+            settings.pool.configuredConnectionsMax = PoolSettings.externalConnectionsMax
         }
         switch settings.role {
         case .master:

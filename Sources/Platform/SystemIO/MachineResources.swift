@@ -16,6 +16,12 @@ package struct MachineResources {
         return ([total.map { $0 << 10 }] + limits.map { Self.numbers(in: read($0)).first }).compactMap(\.self).min()
     }
 
+    /// The hard limit on open files, to which a node raises its soft limit.
+    package static var descriptorsMax: Int {
+        var limit: rlimit = rlimit()
+        return getrlimit(__rlimit_resource_t(RLIMIT_NOFILE.rawValue), &limit) == 0 ? Int(clamping: limit.rlim_max) : 0
+    }
+
     /// Returns `schedulable`, or the CPU quota in whole cores if that is lower.
     package func coreCount(schedulable: Int) -> Int {
         let quotas =

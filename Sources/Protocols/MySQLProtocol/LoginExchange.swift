@@ -43,6 +43,12 @@ package struct LoginExchange: Sendable {
     /// A plugin name that no server knows. It forces a switch to the account's own plugin, with a salt from the server.
     package static let unknownPlugin = "ddbnode_asks_first"
 
+    /// The fields of a COM_CHANGE_USER without a database, in `utf8mb4_general_ci`. The server answers with a challenge.
+    package static func changeUserPayload(user: String) -> [UInt8] {
+        let (noResponse, noDatabase, collation, noAttributes): ([UInt8], [UInt8], [UInt8], [UInt8]) = ([0], [0], [45, 0], [0])
+        return [Array(user.utf8), [0], noResponse, noDatabase, collation, Array(unknownPlugin.utf8), [0], noAttributes].flatMap(\.self)
+    }
+
     private let response: HandshakeResponse
     package private(set) var greeting: ServerGreeting?
     private var sequence: UInt8 = 0

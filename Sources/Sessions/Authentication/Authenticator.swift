@@ -41,6 +41,15 @@ package final class Authenticator {
         node.callOnNodeLoop({ [loginService] in loginService.query(sql, as: account, done: $0) }, done: done)
     }
 
+    /// Calls `done` once the latest change of an account has reached its sessions.
+    package func checkPrivileges(done: @escaping () -> Void) {
+        node.callOnNodeLoop { [loginService] (reply: @escaping NodeView.Reply<Bool>) in
+            loginService.checkPrivileges { reply(true) }
+        } done: { _ in
+            done()
+        }
+    }
+
     /// Returns the account with its password hash, if the database accepted the same login a moment ago.
     func cachedLogin(_ account: DatabaseAccount, _ response: NativePasswordResponse?, _ agreement: NegotiatedTLS?) -> DatabaseAccount? {
         let age = privilegeGeneration.value
@@ -109,10 +118,16 @@ package final class Authenticator {
         }
         guard account.passwordHash == nil else { return pool.logIn(account, nil, done: finish) }
         let runningMax = node.facts.settings.pool.connectionsMax / RelayedLogins.poolSizeDivisor / clientSlots.loopCount
+        let end: (Result<VerifiedLogin, PoolError>) -> Void = { [self] result in
+            relayedLogins.releaseSlot(relay)
+            finish(result)
+        }
         let begin = { [self] in
-            pool.logIn(account, relay) { [self] result in
-                relayedLogins.releaseSlot(relay)
-                finish(result)
+            // An anonymous account matches every user.
+            let sql: String = "SELECT 1 FROM mysql.global_priv WHERE User IN ('', \(SQLText.hexLiteral(Array(account.user.utf8)))) LIMIT 1"
+            lookupConnection.query(sql) { [pool] result in
+                guard (try? result.get())?.rows.isEmpty == true else { return pool.logIn(account, relay, done: end) }
+                UnknownUserLogin.run(account, relay, pool, done: end)
             }
         }
         relayedLogins.enqueue(relay, slotsMax: runningMax, begin: begin, evict: evict)

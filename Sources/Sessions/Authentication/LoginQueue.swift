@@ -40,7 +40,7 @@ package import NodeLogging
     /// pooled connection of the shared client account. `done` receives the server's error, if any.
     package func query(_ question: String, as account: DatabaseAccount?, done: @escaping Done) {
         if let account { return pool.authenticate(account, asking: question) { done($0) } }
-        _ = pool.acquire(account: nil, database: nil, preferred: nil) { [pool] result in
+        _ = pool.acquire(account: nil) { [pool] result in
             switch result {
             case .failure(let error): done(.failure(error))
             case .success(let connection):
@@ -90,6 +90,8 @@ package import NodeLogging
         if rateLimiter.hasWaitingLogins { scheduleAdmission(afterMs: 0) }
         if isWrong { done() } else { privilegeWatch.checkForChanges { done() } }
     }
+
+    package func checkPrivileges(done: @escaping @LoopActor () -> Void) { privilegeWatch.checkForChanges(done) }
 
     package func cachedLoginUsed(from host: PeerHost) {
         _ = rateLimiter.recordResult(from: host, isWrong: false, nowMs: EventLoop.nowMs())

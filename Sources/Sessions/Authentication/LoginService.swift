@@ -12,6 +12,8 @@ package import MariaDBConnector
     func awaitLoginTurn(_ session: UInt64, from host: PeerHost, hasFailed: Bool, mayBegin: @escaping @LoopActor () -> Void)
     /// Reports a login's result to the rate limiter. Unless the password was wrong, `done` waits for a check for privilege changes.
     func loginEnded(from host: PeerHost, isWrong: Bool, done: @escaping @LoopActor () -> Void)
+    /// Calls `done` once the latest change of an account has reached its sessions.
+    func checkPrivileges(done: @escaping @LoopActor () -> Void)
     func cachedLoginUsed(from host: PeerHost)
     /// Removes a disconnected client's login from the queue.
     func cancelLogin(_ session: UInt64)

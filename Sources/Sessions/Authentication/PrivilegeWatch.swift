@@ -6,6 +6,7 @@ package import MariaDBConnector
 ///
 /// Every privilege change reaches the grant tables, whether it comes through this node, by replication, or from root on the socket. The node
 /// therefore compares their checksums once a second, and after each login so that the new session gets the current privileges.
+/// After a change, it reads the accounts that have connections, in order to find those that the change concerns.
 @LoopActor package final class PrivilegeWatch {
     private static let grantTables = ["global_priv", "db", "tables_priv", "columns_priv", "procs_priv", "roles_mapping", "proxies_priv"]
     private static let checksumQuery = "CHECKSUM TABLE " + grantTables.map { "mysql." + $0 }.joined(separator: ", ")
@@ -19,6 +20,7 @@ package import MariaDBConnector
     /// A dedicated connection, so that a lock on the grant tables delays no other query.
     package let connection: ControlConnection
     private var lastChecksums: [[String?]]?
+    private var definitions: [ObjectIdentifier: AccountDefinition] = [:]
     private var hasReadChecksums: Bool = false
     private var timer: TimerID?
     private var isChecking = false
@@ -27,6 +29,7 @@ package import MariaDBConnector
     private var nextCheckWaiters: [@LoopActor () -> Void] = []
     /// Set after a change. The server counts a FLUSH when it begins, so connections opened just after the check may still get old privileges.
     private var invalidatesAtNextTick = false
+    private var readsAccountsAgain: Bool = false
     package private(set) var changeCount = 0
 
     package init(_ loop: EventLoop, _ rights: PrivilegeGeneration) {
@@ -37,7 +40,7 @@ package import MariaDBConnector
 
     /// Must be called once a second while the database is up.
     package func tick() {
-        if invalidatesAtNextTick { privilegeGeneration.increment() }
+        if invalidatesAtNextTick { readsAccountsAgain = true }
         invalidatesAtNextTick = false
         if !isChecking { checkForChanges {} }
     }
@@ -61,25 +64,43 @@ package import MariaDBConnector
         currentCheckWaiters = nextCheckWaiters
         nextCheckWaiters = []
         timer = loop.after(milliseconds: Self.checkTimeoutMs) { [weak self] in self?.checkTimedOut() }
-        var flushes: [[String?]] = []
-        connection.query(Self.flushCountQuery) { if case .success(let found) = $0 { flushes = found.rows } }
-        connection.query(Self.checksumQuery) { [weak self] in
-            guard let self else { return }
-            if case .success(let found) = $0 { self.finishCheck(flushes + found.rows) } else { self.finishCheck(nil) }
-        }
+        Task { await check() }
     }
 
-    private func finishCheck(_ new: [[String?]]?) {
-        loop.cancel(timer)
-        isChecking = false
-        hasCheckTimedOut = false
-        if new == nil || new != lastChecksums {
+    private func check() async {
+        let reader: AccountReader = AccountReader(connection: connection)
+        // A new account is read before the checksums, which then show whether it may have changed since its login.
+        var found: [(WatchedAccount, AccountDefinition)] = await reader.read(
+            privilegeGeneration.watchedAccounts.filter { definitions[ObjectIdentifier($0)] == nil })
+        let flushes: [[String?]] = (try? await connection.result(of: Self.flushCountQuery))?.rows ?? []
+        let new: [[String?]]? = (try? await connection.result(of: Self.checksumQuery)).map { flushes + $0.rows }
+        let hasChanged: Bool = new == nil || new != lastChecksums
+        if hasChanged {
             invalidatesAtNextTick = hasReadChecksums
             hasReadChecksums = hasReadChecksums || new != nil
             lastChecksums = new
             changeCount += 1
-            privilegeGeneration.increment()
         }
+        let readsAll: Bool = exchange(&readsAccountsAgain, with: false) || hasChanged
+        if readsAll { found = await reader.read(privilegeGeneration.watchedAccounts) }
+        record(found, mayHaveChanged: readsAll)
+        finishCheck()
+    }
+
+    private func record(_ found: [(WatchedAccount, AccountDefinition)], mayHaveChanged: Bool) {
+        var changes: [(account: WatchedAccount, change: WatchedAccount.Change?)] = []
+        for (account, definition) in found {
+            let key: ObjectIdentifier = ObjectIdentifier(account)
+            changes += definition.changes(since: definitions[key], mayHaveChanged: mayHaveChanged).map { (account, $0) }
+            definitions[key] = definition.exists ? definition : nil
+        }
+        if mayHaveChanged || !changes.isEmpty { privilegeGeneration.increment(recording: changes) }
+    }
+
+    private func finishCheck() {
+        loop.cancel(timer)
+        isChecking = false
+        hasCheckTimedOut = false
         notifyWaiters()
         if !nextCheckWaiters.isEmpty { beginCheck() }
     }

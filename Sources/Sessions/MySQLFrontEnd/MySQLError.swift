@@ -11,7 +11,7 @@ struct MySQLError {
         switch error.code {
         case .database(let number):
             packet = ERRPacket(code: number, state: error.sqlState, bytes: error.message)
-            endsConnection = number == Kind.connectionKilled.number
+            endsConnection = number == Kind.connectionKilled.number || number == Self.lockedAccountNumber
         case .node(let word):
             let kind = error.isRolledBack ? .deadlock : Kind(word)
             packet = ERRPacket(
@@ -21,6 +21,8 @@ struct MySQLError {
         }
     }
 
+    /// ER_ACCOUNT_HAS_BEEN_LOCKED
+    private static let lockedAccountNumber: UInt16 = 4151
     private static let rolledBackMessage = "the connection to the master or its database was lost: the transaction is rolled back, begin it again"
 
     /// The MariaDB errors that a node's errors map to, chosen by how clients react to them.

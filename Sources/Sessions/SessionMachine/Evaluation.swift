@@ -11,6 +11,9 @@ enum Evaluation {
 
     private static let countNames = ["row_count", "found_rows", "warning_count", "error_count"]
 
+    /// An expression of several words is evaluated only if it has no other names, and so no effects.
+    private static let killTargetWords: Set<String> = ["", "connection_id", "cast", "as", "signed", "unsigned"]
+
     static var countsQuery: Statement {
         query("SELECT ROW_COUNT(), FOUND_ROWS(), @@warning_count, @@error_count LIMIT 1".utf8, .readsDiagnostics, form: .text)
     }
@@ -20,8 +23,11 @@ enum Evaluation {
         var words = text.split { $0 <= UInt8(ascii: " ") || $0 == UInt8(ascii: ";") }
         let first = SQLText.firstWords(1, of: Array(text))
         if first == "QUERY" || first == "CONNECTION" { words.removeFirst() }
-        guard words.count == 1, let target = words.first, form.executesStatement else { return nil }
-        return (.killTarget(isQuery: first == "QUERY"), query("SELECT CONCAT(".utf8 + target + ") LIMIT 1".utf8, .readsUserVariable, form: form))
+        guard let start = words.first?.startIndex, let end = words.last?.endIndex, form.executesStatement,
+            SessionFunctions.identifiers(in: Array(text[start..<end]), mode: .standard)?.isSubset(of: killTargetWords) == true || words.count == 1
+        else { return nil }
+        let sql: [UInt8] = Array("SELECT CONCAT(".utf8) + text[start..<end] + "\n) LIMIT 1".utf8
+        return (.killTarget(isQuery: first == "QUERY"), query(sql, [.readsUserVariable, .readsConnectionID], form: form))
     }
 
     private static func query(_ sql: some Sequence<UInt8>, _ facts: SessionFacts, form: StatementForm) -> Statement {

@@ -2,7 +2,7 @@ package import ClusterModel
 import MySQLProtocol
 import StatementGate
 
-/// A statement that the node answers itself, because the database would answer for a pooled connection instead of the session.
+/// A statement that the node answers itself, because the database would answer for its connection instead of the session.
 package enum NodeQuery: Equatable {
     /// `SELECT @@last_gtid`. Because the node answers it, the session need not keep the connection of its last write.
     case lastGTID(column: String, GTID?)

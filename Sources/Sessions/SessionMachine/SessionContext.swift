@@ -78,7 +78,9 @@ package struct NodeConditions {
 package struct LocalConnection {
     package enum Status { case unpinned, pinned, pinnedButClosed }
 
+    /// A connection is pinned while it has state that `PinReasons` lists. The session may also own one that has none.
     package var status = Status.unpinned
+    package var exists: Bool = false
     /// Whether a second, privileged connection holds server-wide locks for the session.
     package var holdsServerLocks = false
     /// With `sql_auto_is_null` on, any query may ask for the last inserted row.

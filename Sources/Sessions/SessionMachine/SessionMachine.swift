@@ -613,14 +613,14 @@ package struct SessionMachine {
         let (refusal, ending): (ReplyError.Code?, Reply)
         switch outcome {
         case .succeeded:
-            state.recordDiagnostics(of: statement, hasResultSet: context.hasResultSet)
+            state.recordDiagnostics(of: statement, hasResultSet: context.hasResultSet, hadConditions: context.hadConditions)
             state.transactionIDs.clearMissingID()
             if let before = request.modeBeforeSetting, context.connection.lexicalMode != before {
                 state.forwarding.lexicalModeChanged(to: context.connection.lexicalMode)
             }
             return reply(.alreadyWritten)
         case .failed(let code):
-            if code == nil { state.recordDiagnostics(of: statement, hasResultSet: context.hasResultSet) }
+            if code == nil { state.recordDiagnostics(of: statement, hasResultSet: context.hasResultSet, hadConditions: context.hadConditions) }
             refusal = code
             ending = .alreadyWritten
         case .rejected(let error):
@@ -673,7 +673,8 @@ package struct SessionMachine {
             request.masterWaitDeadlineMs = commit.deadlineMs
             phase = .resolvingCommit(statement, commit)
             return [.lookUpCommit(id, afterMs: 0)]
-        case .succeeded, .failed(.database?): state.recordDiagnostics(of: statement, hasResultSet: context.hasResultSet)
+        case .succeeded, .failed(.database?):
+            state.recordDiagnostics(of: statement, hasResultSet: context.hasResultSet, hadConditions: context.hadConditions)
         case .failed, .rejected, .connectionLost, .stateLost: break
         }
         state.recordForwardingLoss(outcome, statement.classification)

@@ -64,6 +64,9 @@ package final class Statement: Sendable {
         form.executesStatement && (classification.mayCommit || classification.mayRunProgram)
     }
 
+    /// Whether the statement evidently uses a table, and so replaces the warnings of earlier ones.
+    package var usesTable: Bool { classification.rowChange != nil || !classification.mayRunProgram && SessionFunctions.namesTable(sql) }
+
     /// Whether the statement is a USE.
     package var onlyChangesDatabase: Bool { classification.database != nil }
 

@@ -31,7 +31,7 @@ package final class ClientService {
         case .forHostLimit(let number): self?.evictForHostLimit(number)
         }
     }
-    private var isReclaimScheduled = false
+    private lazy var reclaimer: ConnectionReclaimer = ConnectionReclaimer(environment) { [weak self] in self?.sessions[$0]?.upkeep }
     private var onAllSessionsEnded: (() -> Void)?
 
     init(_ environment: SessionEnvironment) {
@@ -39,7 +39,10 @@ package final class ClientService {
         idleFrontEnds = IdleFrontEnds(environment)
         unidentifiedConnections = PreAuthConnectionLimiter(environment.loop, milliseconds: PreAuthConnectionLimiter.authTimeoutMs)
         httpConnections = PreAuthConnectionLimiter(environment.loop, milliseconds: Authenticator.loginTimeoutMs)
-        environment.pool.onSlotShortage = { [weak self] in self?.reclaimConnectionLater() }
+        environment.pool.onSlotShortage = { [weak self] in self?.reclaimer.shortageBegan() }
+        environment.privilegedPool.onSlotShortage = { [weak self] in
+            environment.loop.after(milliseconds: 0) { self?.sessions.values.forEach { $0.upkeep.releasePrivilegedConnection() } }
+        }
         scheduleSweep()
     }
 
@@ -124,7 +127,12 @@ package final class ClientService {
         } else if new.sqlMode != old.sqlMode {
             for session in sessions.values { session.preserveSQLMode(sqlMode: old.sqlMode) }
         }
+        let hasNewLimit: Bool = database.statementMsMax != environment.database?.statementMsMax
         environment.use(database)
+        for session in Array(sessions.values) {
+            session.upkeep.databaseChanged()
+            if hasNewLimit { session.upkeep.renew() }
+        }
     }
 
     /// Notifies every session. A session forwarded by a slave learns of the change only with its next statement, which the slave can redirect.
@@ -135,13 +143,7 @@ package final class ClientService {
         for session in Array(sessions.values) where !session.isIdle || session.identity.isLoggingIn { session.masterChanged() }
     }
 
-    /// A connection that a session keeps only for its settings has the former global values, so the session gives it up.
-    package func globalsChanged() {
-        for session in sessions.values {
-            session.hasOutdatedDefaults = true
-            session.renewConnectionIfOutdated()
-        }
-    }
+    package func globalsChanged() { for session in Array(sessions.values) { session.upkeep.globalsChanged() } }
 
     package func closeMasterConnections() { for session in Array(sessions.values) { session.closeMasterConnection() } }
 
@@ -186,7 +188,6 @@ package final class ClientService {
             environment.meter.add(delayUs: max(0, Int(EventLoop.nowNanoseconds() - beganNs) / 1000 - Self.sweepIntervalMs * 1000))
             for session in Array(sessions.values) { disconnectIfExpired(session) }
             if environment.sharedState.outputBudget.isExhausted { environment.reportShortage(of: .replyMemory) }
-            environment.sharedReadLanes.releaseUnusedLanes()
             idleFrontEnds.sweep()
             environment.masterConnections.sweep()
             scheduleSweep()
@@ -210,20 +211,9 @@ package final class ClientService {
             session.close()
         }
         if session.hasExceededServerIdleLimit { session.client?.closeWhenSent() }
-        if idleMs > 0, identity.isConnected, session.isIdle, !session.readsBinlog, nowMs - session.lastActiveAtMs > idleMs {
+        let isWaitingForRequest: Bool = identity.isConnected && session.isIdle && !identity.isLoggingIn && !session.readsBinlog
+        if idleMs > 0, isWaitingForRequest, nowMs - session.lastActiveAtMs > idleMs {
             session.disconnect(with: ReplyError(.idleTimeout, "no request came for \(idleMs) ms (limits.idleMs); connect again"))
-        }
-    }
-
-    /// Schedules freeing a pool connection from the longest-idle session that holds one only for its settings or diagnostics.
-    private func reclaimConnectionLater() {
-        guard !isReclaimScheduled else { return }
-        isReclaimScheduled = true
-        // The work is deferred because the pool calls this method in the middle of changing its own state.
-        environment.loop.after(milliseconds: 0) { [self] in
-            isReclaimScheduled = false
-            guard environment.pool.hasSlotShortage else { return }
-            sessions.values.filter(\.canGiveUpConnection).min { $0.lastActiveAtMs < $1.lastActiveAtMs }?.giveUpConnection()
         }
     }
 

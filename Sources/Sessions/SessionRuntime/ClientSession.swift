@@ -19,9 +19,6 @@ import TextProtocol
 /// One client's session, whatever protocol it speaks. It answers the client's requests in order: statements through `StatementDriver`,
 /// everything else through `SessionCommands`.
 package final class ClientSession: IterationEndWork {
-    /// A client has this long to ask for its last statement's counts before a waiting session takes the connection.
-    private static let reclaimDelayMs: Int = 20
-
     private static let requestBytesMaxBeforeLogin = 4096
 
     /// Nil once the client has disconnected.
@@ -30,15 +27,14 @@ package final class ClientSession: IterationEndWork {
     private(set) var forwardingSlave: NodeID?
     private(set) var lastActiveAtMs = EventLoop.nowMs()
     private(set) var readsBinlog = false
-    /// Whether a global variable has changed since the session's pinned connection was opened.
-    var hasOutdatedDefaults = false
+    private(set) lazy var upkeep: ConnectionUpkeep = ConnectionUpkeep(scope, statementDriver.localExecutor, self)
     private let connectedAtMs = EventLoop.nowMs()
     private let scope: SessionScope
     private let statementDriver: StatementDriver
     private let onEnd: (UInt64) -> Void
     private var pipeline: RequestPipeline
     private var slaveReplies: ForwardedReplies?
-    /// The number of requests that have begun and have no reply yet. It exceeds one only for a batch of reads (see `SharedReads`).
+    /// The number of requests that have begun and have no reply yet. It exceeds one only for a batch of reads (see `PipelinedReads`).
     private var unansweredRequestCount = 0
     private var gatewayHandshake: ClientHandshake?
     private var isVerifying = false
@@ -99,7 +95,7 @@ package final class ClientSession: IterationEndWork {
 
     /// Whether a request of this size may skip the queue, because no other is queued or running and no limit applies to it.
     package func canBeginAtOnce(bytes: Int) -> Bool {
-        bytes <= RequestPipeline.budgetExemptBytes && isIdle && !hasOutdatedDefaults && !inputHasEnded && identity.maySendRequests
+        bytes <= RequestPipeline.budgetExemptBytes && isIdle && !upkeep.isOutdated && !inputHasEnded && identity.maySendRequests
             && !scope.replies.isFull && !scope.replies.isClientGone
     }
 
@@ -159,7 +155,7 @@ package final class ClientSession: IterationEndWork {
     /// Logs in a client of MariaDB's protocol. After a failed change of user, the former account may still be logged in.
     package func logIn(user: [UInt8], _ options: LoginOptions, _ relay: any LoginRelay, done: @escaping (ReplyError?) -> Void) {
         identity.logIn(user: user, options, relay) { [self] error in
-            if error == nil, let connection = identity.boundConnection { statementDriver.localExecutor.connection.pinLoginConnection(to: connection) }
+            if error == nil, let connection = identity.boundConnection { statementDriver.localExecutor.connection.adoptLoginConnection(connection) }
             done(error)
         }
     }
@@ -291,18 +287,21 @@ package final class ClientSession: IterationEndWork {
 
     /// Begins the next request when the previous one is answered and the client reads its replies.
     private func beginNextRequests() {
-        while unansweredRequestCount == 0, client != nil, !scope.replies.isClientGone, !scope.replies.isFull {
+        while unansweredRequestCount == 0, client != nil, !scope.endsAfterReply, !scope.replies.isClientGone, !scope.replies.isFull {
+            if upkeep.renewIfOutdated() { return }
             if pipeline.isEmpty { readRequests() }
             if pipeline.isEmpty, inputHasEnded, let last = client?.requestAtEndOfInput() { pipeline.append(last) }
             guard let request = pipeline.beginNextRequest() else { break }
-            if hasOutdatedDefaults { renewConnectionIfOutdated() }
             unansweredRequestCount = 1
             perform(request)
         }
         if isIdle, inputHasEnded || environment.conditions.isStopping { client?.closeWhenSent() }
     }
 
-    package func loopIterationEnded() { beginNextRequests() }
+    package func loopIterationEnded() {
+        if client != nil { environment.onConnectionUnused?(identity.clientNumber) }
+        beginNextRequests()
+    }
 
     private func perform(_ request: ClientRequest) {
         switch request {
@@ -317,7 +316,7 @@ package final class ClientSession: IterationEndWork {
             let options: LoginOptions = scope.state.isForwarded ? environment.defaults.collations.adopting(options) : options
             scope.state.sessionBegan(options, isDriver: isDriver, environment.conditions)
             scope.state.transportNegotiated(usesTLS: identity.negotiatedTLS != nil)
-            answer([])
+            if isDriver { statementDriver.localExecutor.connectEarly { [self] in answer([]) } } else { answer([]) }
         case .identity(let forwarded):
             guard scope.state.isForwarded else { return answer(ReplyError(.badRequest, "only another node may send this request")) }
             guard forwarded.id.gatewaySlot == gateway?.slot else { return answer(ReplyError(.badRequest, "this session's ID is not the sender's")) }
@@ -347,10 +346,10 @@ package final class ClientSession: IterationEndWork {
             }
         case .resetConnection:
             guard identity.maySendRequests else { return answer(.authRequired) }
-            let kept: [UInt8]? = database
-            reset()
-            scope.localState.databaseChanged(to: kept)
-            answer([])
+            statementDriver.resetConnection { [self] in
+                scope.machine.resetReadPolicy()
+                if client != nil { answer([]) }
+            }
         case .validate:
             statementDriver.keepAlive()
             let isUsable: Bool = !scope.state.isStuck && statementDriver.forwardingExecutor?.isLoginLost != true
@@ -431,7 +430,7 @@ package final class ClientSession: IterationEndWork {
     /// A named lock lasts as long as its holder's connection, so a client that is still connected would believe that it has the lock.
     func closeIfNamedLocksLost() {
         guard holdsNamedLocks else { return }
-        if environment.role == .slave || statementDriver.localExecutor.connection.pinnedConnection?.isOpen == false { namedLocksLost() }
+        if environment.role == .slave || statementDriver.localExecutor.connection.owned?.isOpen == false { namedLocksLost() }
     }
     func closeMasterConnection() { statementDriver.forwardingExecutor?.abandonConnectionIfAny(reason: "this node was removed from the cluster") }
 
@@ -456,9 +455,9 @@ package final class ClientSession: IterationEndWork {
         let isWriting: Bool = scope.machine.isWriting || statementDriver.delaysSwitchover
         var isActive: Bool { isWriting || scope.localState.inTransaction && connection.currentConnection?.isOpen == true }
         if isActive, isIdle, !isReplayable, EventLoop.nowMs() - lastActiveAtMs >= idleMs, !scope.localState.hasWritten,
-            connection.pinnedConnection?.residue.needsReset == false
+            !scope.localState.mayHaveRoutineState
         {
-            connection.pinnedConnection?.close()
+            connection.owned?.discard()
         }
         guard isActive || holdsNamedLocks else { return nil }
         let work = ActiveWork(connectionID: connection.currentConnection?.connectionID ?? 0, isReplayable: isReplayable)
@@ -492,18 +491,9 @@ package final class ClientSession: IterationEndWork {
             host: identity.account?.clientHost ?? identity.remoteAddress ?? "localhost",
             database: database.map { String(decoding: $0, as: UTF8.self) }, isForwarded: scope.state.isForwarded,
             connectionID: statementDriver.localExecutor.connection.currentConnection?.connectionID, statement: statement?.sql,
-            elapsedMs: statement.map { $0.elapsedMicroseconds / 1000 } ?? EventLoop.nowMs() - lastActiveAtMs)
+            elapsedMs: statement.map { $0.elapsedMicroseconds / 1000 } ?? EventLoop.nowMs() - lastActiveAtMs,
+            isWaitingAside: statementDriver.localExecutor.connection.lease?.isWaitingAside == true)
     }
-
-    func renewConnectionIfOutdated() {
-        guard hasOutdatedDefaults, unansweredRequestCount == 0 else { return }
-        let executor = statementDriver.localExecutor
-        if executor.connection.diagnosticsConnection == nil, executor.canGiveUpConnection { executor.giveUpConnection() }
-        hasOutdatedDefaults = executor.connection.pinnedConnection != nil
-    }
-
-    var canGiveUpConnection: Bool { isIdle && statementDriver.localExecutor.canGiveUpConnection }
-    func giveUpConnection() { statementDriver.localExecutor.giveUpConnection() }
 
     var isRunningStatement: Bool { scope.replies.currentStatement != nil && !readsBinlog }
 
@@ -550,6 +540,15 @@ package final class ClientSession: IterationEndWork {
     }
 }
 
+extension ClientSession: PausableSession {
+    var isBetweenRequests: Bool { unansweredRequestCount == 0 }
+
+    func setPaused(_ isPaused: Bool) {
+        unansweredRequestCount = isPaused ? 1 : 0
+        if !isPaused { environment.loop.runAtIterationEnd(self) }
+    }
+}
+
 extension ClientSession: StatementPipeline {
     var lastRequestNumber: UInt64 { pipeline.lastReceivedNumber }
     var nextStatement: (sql: [UInt8], number: UInt64)? { pipeline.nextStatement.map { ($0, pipeline.lastBegunNumber + 1) } }
@@ -573,10 +572,7 @@ extension ClientSession: StatementPipeline {
         pipeline.allBegunRequestsAnswered(unreadBytes: client?.unreadBytes ?? 0)
         isVerifying = false
         lastActiveAtMs = EventLoop.nowMs()
-        if environment.pool.hasSlotShortage, canGiveUpConnection {
-            // The pool asked for connections while this session was busy, and may have no reason to ask again.
-            environment.loop.after(milliseconds: Self.reclaimDelayMs) { [pool = environment.pool] in pool.onSlotShortage?() }
-        }
+        if scope.endsAfterReply { return client?.closeWhenSent() ?? () }
         environment.loop.cancel(waitTimeoutTimer.take())
         if let timeoutMs = inPlace(&scope.state, { $0.waitTimeoutMs }), client != nil {
             waitTimeoutTimer = environment.loop.after(milliseconds: timeoutMs) { [self] in
@@ -584,7 +580,9 @@ extension ClientSession: StatementPipeline {
             }
         }
         // The next request begins at the end of the loop's turn. Beginning it here would recurse deeply if many requests finish at once.
-        if mayHaveMoreRequests || environment.conditions.isStopping { environment.loop.runAtIterationEnd(self) }
+        if mayHaveMoreRequests || environment.conditions.isStopping || environment.onConnectionUnused != nil {
+            environment.loop.runAtIterationEnd(self)
+        }
     }
 
     /// Whether a driver has been idle for longer than the server's `wait_timeout`. One that has set its own has a timer.

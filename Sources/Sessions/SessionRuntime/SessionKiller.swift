@@ -16,7 +16,7 @@ struct SessionKiller {
 
     /// - Parameters:
     ///   - target: the text after KILL.
-    ///   - own: the ID of the database connection that the session used last.
+    ///   - own: the ID of the session's database connection.
     func kill(_ target: [UInt8], own: UInt?, done: @escaping Completion) {
         let text = String(decoding: target, as: UTF8.self)
         let tokens = text.lowercased().split { $0.isWhitespace }

@@ -27,6 +27,8 @@ final class SessionScope {
     var serverIdleLimitMs: Int? { state.loginOptions.isInteractive ? environment.defaults.interactiveTimeoutMs : environment.defaults.waitTimeoutMs }
     /// On the master: the gateway that forwards this session, if one does.
     var gateway: AdmittedGateway?
+    /// Whether the client's connection is closed after the current reply.
+    var endsAfterReply: Bool = false
     /// Nil except on a gateway.
     var gatewayLogin: GatewayLogin?
     /// Whether the current request belongs to a replay, or finds out whether one is needed.

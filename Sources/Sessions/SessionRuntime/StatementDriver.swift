@@ -30,7 +30,7 @@ protocol StatementPipeline: AnyObject {
 
 /// Performs the actions of a session's `SessionMachine`, and feeds their results back to it.
 ///
-/// It also chooses the direct path, the reads that join a lane, and where a lost commit is looked up. It runs the statements of a
+/// It also chooses the direct path, the reads that are pipelined, and where a lost commit is looked up. It runs the statements of a
 /// `SplitRequest` one after another.
 final class StatementDriver: IterationEndWork {
     let localExecutor: LocalExecutor
@@ -54,7 +54,7 @@ final class StatementDriver: IterationEndWork {
     init(_ scope: SessionScope) {
         self.scope = scope
         localExecutor = LocalExecutor(scope)
-        localExecutor.sharedReads.takeNextRead = { [unowned self] in takeNextRead(if: $0) }
+        localExecutor.pipelinedReads.takeNextRead = { [unowned self] in takeNextRead(if: $0) }
     }
 
     private var environment: SessionEnvironment { scope.environment }
@@ -152,7 +152,7 @@ final class StatementDriver: IterationEndWork {
         if environment.role == .slave, !scope.state.isBoundToMaster { environment.sharedState.hasRecentReaders.set(true) }
         scope.isReplaying = options.pinnedValues != nil
         let hasCursor =
-            if case .fetch(let cursor) = form { localExecutor.connection.pinnedConnection?.hasCursor(cursor.statementID) == true } else { false }
+            if case .fetch(let cursor) = form { localExecutor.connection.owned?.hasCursor(cursor.statementID) == true } else { false }
         perform(scope.machine.statementReceived(sql, form, number: number, hasLocalCursor: hasCursor, options: options, context))
     }
 
@@ -183,7 +183,7 @@ final class StatementDriver: IterationEndWork {
             let lookUp = { [self] in lookUpCommit(id) { [self] in perform(scope.machine.commitLookedUp($0, context)) } }
             if delayMs == 0 { lookUp() } else { environment.loop.after(milliseconds: delayMs, lookUp) }
         case .adjust(.closeMasterConnection): forwardingExecutor?.close()
-        case .adjust(.suspendLocalConnection): localExecutor.connection.suspendPinnedConnection()
+        case .adjust(.suspendLocalConnection): localExecutor.connection.suspend()
         case .adjust(.expectLexicalMode(let mode)): localExecutor.connection.expectLexicalMode(mode)
         case .adjust(.closeLocalConnections): localExecutor.closeConnections()
         case .adjust(.switchAutocommitOff): localExecutor.connection.switchAutocommitOff()
@@ -195,7 +195,14 @@ final class StatementDriver: IterationEndWork {
         scope.replies.willExecute(execution, scope)
         if execution.releasesLastLock { replayer.lastLockReleaseBegan() }
         countExecution()
-        executor(at: execution.location).execute(execution, done: executionEnded)
+        let statement: Statement = execution.statement
+        guard statement.classification.sessionFacts.contains(.releasesConnection), statement.form.executesStatement, scope.state.isDriverClient,
+            !scope.state.isForwarded
+        else { return executor(at: execution.location).execute(execution, done: executionEnded) }
+        executor(at: execution.location).execute(execution) { [self] outcome in
+            if case .succeeded = outcome { scope.endsAfterReply = true }
+            executionEnded(outcome)
+        }
     }
 
     private func countExecution() {
@@ -225,7 +232,7 @@ final class StatementDriver: IterationEndWork {
         case .answerFromNode(.tlsCipher): replies.writeTable(["Variable_name", "Value"], [["Ssl_cipher", tls.negotiatedTLS?.cipher]])
         case .answerFromNode(.tlsVersion): replies.writeTable(["Variable_name", "Value"], [["Ssl_version", tls.negotiatedTLS?.version]])
         case .answerFromNode(.kill(let target)):
-            return SessionKiller(scope: scope).kill(target, own: localExecutor.connection.lastConnectionID, done: replyToKill)
+            return SessionKiller(scope: scope).kill(target, own: localExecutor.connection.owned?.connectionID, done: replyToKill)
         }
         if replayer.statementEnded() { statementAnswered() }
     }
@@ -249,7 +256,7 @@ final class StatementDriver: IterationEndWork {
         let hasFailed: Bool = scope.replies.hasStatementFailed
         if scope.connectionHold.isActive { scope.connectionHold.statementEnded(hasFailed: hasFailed) }
         guard let request = scope.splitRequest else { return pipeline?.requestAnswered() ?? () }
-        guard request.hasMoreStatements, !hasFailed else { return endSplitRequest() }
+        guard request.hasMoreStatements, !hasFailed, !scope.endsAfterReply else { return endSplitRequest() }
         request.statementSucceeded()
         scope.replies.statementEnded(scope, isAnswered: true)
         scope.isReplaying = request.options.pinnedValues != nil
@@ -296,9 +303,9 @@ final class StatementDriver: IterationEndWork {
     /// Call before looking at the running statement, its lease or the machine's phase, which the direct path does not keep up to date.
     func leaveDirectPath() { directExecution?.handOver() }
 
-    // MARK: Lanes
+    // MARK: Pipelined reads
 
-    /// Takes the next request off the queue if it is a read that may share a lane with the current one.
+    /// Takes the next request off the queue if it is a read that may be sent with the current one.
     private func takeNextRead(if isSuitable: (Classification) -> Bool) -> LocalStatement? {
         guard let (sql, number) = pipeline?.nextStatement, !environment.conditions.isStopping,
             // The leadership confirmation of the current read must cover the next read too.
@@ -313,7 +320,10 @@ final class StatementDriver: IterationEndWork {
         var measured = MeasuredStatement(sql)
         measured.setClassification(as: statement.classification, in: mode)
         scope.replies.batchedReads.append(measured)
-        return LocalStatement(statement, replies: scope.replies) { [self] _ in pipeline?.requestAnswered() }
+        return LocalStatement(statement, replies: scope.replies) { [self] _ in
+            scope.state.recordDiagnostics(of: statement, hasResultSet: true, hadConditions: scope.replies.hadConditions)
+            pipeline?.requestAnswered()
+        }
     }
 
     // MARK: Transaction outcomes
@@ -380,7 +390,7 @@ final class StatementDriver: IterationEndWork {
     }
 
     func closeCursor(_ statement: UInt32) {
-        if let pinned = localExecutor.connection.pinnedConnection, pinned.hasCursor(statement) {
+        if let pinned = localExecutor.connection.owned, pinned.hasCursor(statement) {
             pinned.closeCursor(statement)
             return replyWithEmptySuccess()
         }
@@ -425,7 +435,7 @@ final class StatementDriver: IterationEndWork {
 
     /// Restarts the idle timeouts of the connections that hold the session's state. Call this only between statements.
     func keepAlive() {
-        localExecutor.connection.keepAlive()
+        localExecutor.connection.pingReceived()
         forwardingExecutor?.keepAlive()
     }
 
@@ -439,10 +449,35 @@ final class StatementDriver: IterationEndWork {
 
     /// Rolls back and drops all session state.
     func reset(keepsLogin: Bool) {
-        replayer.reset()
         localExecutor.reset(keepsLogin: keepsLogin)
-        forwardingExecutor?.close()
-        scope.state.reset(keepsLogin: keepsLogin, environment.conditions)
+        forgetState(keepsLogin: keepsLogin, isResetOnMaster: false)
+    }
+
+    /// Resets a driver's session. As on a server, it keeps its role, and its connection, which a change of password would not let it open again.
+    func resetConnection(done: @escaping () -> Void) {
+        let role: SessionSetting? = scope.state.roleSetting
+        let database: [UInt8]? = scope.localState.database
+        func resetLocally(isResetOnMaster: Bool) {
+            let connection: SessionConnection = localExecutor.connection
+            localExecutor.reset(keepsLogin: true, keepsConnection: connection.canBeReset)
+            forgetState(keepsLogin: true, isResetOnMaster: isResetOnMaster)
+            scope.localState.databaseChanged(to: database)
+            if let role { scope.state.restore(role: role, hasConnection: connection.owned != nil) }
+            guard connection.owned == nil else { return connection.awaitReset(done: done) }
+            connection.suspend()
+            done()
+        }
+        let isOnMaster: Bool = scope.gatewayLogin != nil || scope.state.isBoundToMaster
+        guard isOnMaster, scope.state.forwarding.canResetOnMaster, let forwardingExecutor else { return resetLocally(isResetOnMaster: false) }
+        forwardingExecutor.sendStatelessRequest(.reset) { outcome in
+            if case .succeeded = outcome { resetLocally(isResetOnMaster: true) } else { resetLocally(isResetOnMaster: false) }
+        }
+    }
+
+    private func forgetState(keepsLogin: Bool, isResetOnMaster: Bool) {
+        replayer.reset()
+        if !isResetOnMaster { forwardingExecutor?.close() }
+        scope.state.reset(keepsLogin: keepsLogin, isResetOnMaster: isResetOnMaster, environment.conditions)
         scope.replies.parsingTracker = ParsingTracker()
     }
 
@@ -464,17 +499,13 @@ final class StatementDriver: IterationEndWork {
         guard scope.replies.currentStatement != nil else { return nil }
         if localExecutor.connection.isWaitingForPool { return "a connection of the pool" }
         if let lease = localExecutor.connection.lease { return lease.quorumWait == nil ? nil : "other nodes, to hold its commit" }
-        if localExecutor.sharedReads.isRunning { return nil }
         if isThrottled { return "flow control" }
         if !environment.conditions.knowsMaster || environment.conditions.delaysNewWrites { return "a new master" }
         return scope.replies.isForwarded ? "the master" : nil
     }
 
     /// The connection that runs the current statement, or that holds the session's locks.
-    var databaseConnectionID: UInt? {
-        (directExecution?.runningConnection ?? localExecutor.connection.currentConnection)?.connectionID
-            ?? localExecutor.sharedReads.runningConnectionID
-    }
+    var databaseConnectionID: UInt? { localExecutor.connection.currentConnection?.connectionID }
 
     /// What the current statement waits for, as far as the node knows. Nil if the master runs it, and so records it.
     var waitCause: WaitCause? {
@@ -484,7 +515,7 @@ final class StatementDriver: IterationEndWork {
             return lease.quorumWait != nil ? .quorum : lease.isWaitingAside ? .metadataLock : .running
         }
         if isThrottled { return .throttle }
-        if directExecution?.runningConnection != nil || localExecutor.sharedReads.isRunning { return .running }
+        if directExecution?.runningConnection != nil { return .running }
         if !environment.conditions.knowsMaster || environment.conditions.delaysNewWrites { return .master }
         return scope.replies.isForwarded ? nil : .running
     }

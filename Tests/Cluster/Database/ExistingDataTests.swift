@@ -94,7 +94,7 @@ extension LongTier {
         @Test func `a node starts with an option that only check-config refuses`() throws {
             try Cluster.run(slaves: 0, ["database": #"{"options": {"init_connect": "SET NAMES utf8mb4"}}"#]) { cluster in
                 try cluster.master.connect().ok("SELECT 1")
-                #expect(cluster.master.logs("database.options.init_connect: sessions share database connections"))
+                #expect(cluster.master.logs("database.options.init_connect: a node reuses its database connections"))
             }
         }
 

@@ -197,7 +197,7 @@ extension LongTier {
         }
 
         @Test func `2,000 idle clients cost little`() throws {
-            try Cluster.run(slaves: 0) { cluster in
+            try Cluster.run(slaves: 0, master: ["pool": #"{"connectionsMax": 64}"#]) { cluster in
                 let before = cluster.master.memory
                 var clients: [Client] = []
                 for _ in 0..<2000 { clients.append(try cluster.master.connect()) }

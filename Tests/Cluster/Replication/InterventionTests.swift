@@ -30,25 +30,6 @@ extension ClusterTier {
             }
         }
 
-        @Test func `a read that cannot run again for its warnings gives an error`() throws {
-            try Cluster.run(slaves: 0, master: ["pool": #"{"connectionsMax": 1}"#]) { cluster in
-                nonisolated(unsafe) let client = try cluster.master.connect()
-                for sql in ["CREATE DATABASE d", "CREATE TABLE d.t SELECT 0 AS n", "SELECT 1 / n FROM d.t"] { try client.ok(sql) }
-                try cluster.master.connect().ok("SHOW WARNINGS")
-                let locker = try Driver(socket: cluster.master.socket, user: "root")
-                try locker.run("LOCK TABLES d.t WRITE")
-                let warnings = Background { try client.refused("DIAGNOSTICS-GONE", "SHOW WARNINGS") }
-                // The node repeats a read whose connection it has lost.
-                try waitUntil("the node gives up") {
-                    for id in try locker.run("SELECT ID FROM information_schema.PROCESSLIST WHERE INFO LIKE 'SELECT 1 / n%'") {
-                        _ = try? locker.run("KILL \(id)")
-                    }
-                    return warnings.isDone
-                }
-                _ = try warnings.value()
-            }
-        }
-
         @Test func `health names a sequence that a new master cannot advance, and the next master advances it`() throws {
             try Cluster.runWithSchema(["CREATE SEQUENCE s"]) { cluster in
                 let drawn = try #require(Int(try Driver(cluster.master, database: "d").run("SELECT NEXTVAL(s)")[0]))

@@ -89,9 +89,10 @@ extension LongTier {
             }
         }
 
-        @Test func `logins that stall leave the pool to others, give way, and are on record`() throws {
-            try Cluster.withAccounts(slaves: 0, ["pool": #"{"connectionsMax": 8}"#, "loops": "1"], making: ["CREATE USER open@localhost"]) {
-                cluster in
+        /// The node itself challenges a user who has no account.
+        @Test(arguments: [true, false]) func `logins that stall leave the pool to others, give way, and are on record`(hasAccount: Bool) throws {
+            let accounts = ["CREATE USER open@localhost"] + (hasAccount ? ["CREATE USER app@localhost IDENTIFIED BY 'p'"] : [])
+            try Cluster.withAccounts(slaves: 0, ["pool": #"{"connectionsMax": 8}"#, "loops": "1"], making: accounts) { cluster in
                 let node = cluster.master
                 let boss = try node.login("boss")
                 let stalled = try (0..<10).map { _ in try Self.open(node.driverSocket, []) }
@@ -99,7 +100,7 @@ extension LongTier {
                 let asked = {
                     try Int(node.root("SELECT COUNT(*) FROM information_schema.processlist WHERE user LIKE 'unauth%' OR user = 'app'")) ?? 0
                 }
-                try waitUntil("the database asks them") { try asked() > 0 }
+                if hasAccount { try waitUntil("the database asks them") { try asked() > 0 } }
                 let took = try timed {
                     try boss.ok("CREATE DATABASE d")
                     _ = try Driver(node, user: "open")

@@ -3,7 +3,7 @@ import Synchronization
 import Testing
 
 extension LongTier {
-    /// What accounts may do reaches whoever logs in later, and whoever did before, though connections of the account are shared.
+    /// What accounts may do reaches whoever logs in later, and whoever did before.
     @Suite struct PrivilegeChangeTests {
         private static let made = [
             "CREATE DATABASE d", "CREATE TABLE d.t (v INT)", "INSERT INTO d.t VALUES (1)", "CREATE USER u@localhost IDENTIFIED BY 'p'",
@@ -20,7 +20,7 @@ extension LongTier {
             func set() { flag.store(true, ordering: .relaxed) }
         }
 
-        /// Keeps the account's shared connections busy, and its kinds of reads fast, for as long as `body` takes.
+        /// Keeps the account's connections busy for as long as `body` takes.
         private func whileBusy(_ node: NodeProcess, _ body: () throws -> Void) throws {
             let (over, port) = (Over(), node.port)
             let work = (0..<4).map { _ in
@@ -47,6 +47,7 @@ extension LongTier {
             let take: [String]
             /// What a fresh login gets afterwards: refused itself, or its read.
             var endsLogins = false
+            var sparesSessions = false
             /// Told to the server by root on its socket, as the gate would not let it pass.
             var isBehind = false
         }
@@ -75,7 +76,7 @@ extension LongTier {
                 take: ["ALTER USER u@localhost ACCOUNT LOCK"], endsLogins: true),
             Change(
                 kind: "another password", give: ["GRANT SELECT ON d.* TO u@localhost", "ALTER USER u@localhost IDENTIFIED BY 'p' ACCOUNT UNLOCK"],
-                take: ["SET PASSWORD FOR u@localhost = PASSWORD('other')"], endsLogins: true),
+                take: ["SET PASSWORD FOR u@localhost = PASSWORD('other')"], endsLogins: true, sparesSessions: true),
             Change(
                 kind: "dropped", give: ["GRANT SELECT ON d.* TO u@localhost", "ALTER USER u@localhost IDENTIFIED BY 'p' ACCOUNT UNLOCK"],
                 take: ["DROP USER u@localhost"], endsLogins: true),
@@ -85,7 +86,7 @@ extension LongTier {
         ]
         private static let byRole = "GRANT SELECT ON *.* TO reading"
 
-        @Test func `what an account may do no more, no session of it does over a shared connection, on the master and on a slave`() throws {
+        @Test func `what an account may do no more, no session of it does, on the master and on a slave`() throws {
             try Cluster.withAccounts(making: Self.made) { cluster in
                 for isBehind in [false, true] {
                     for change in Self.changes where isBehind || !change.isBehind {
@@ -102,7 +103,8 @@ extension LongTier {
                             let login = try fresh.run(".auth u p")
                             #expect((login.error?.code == "AUTH") == change.endsLogins, "\(name): \(login.explanation)")
                             if !change.endsLogins { #expect(try fresh.run(Self.read).error != nil, "\(name): a fresh login reads") }
-                            for session in sessions {
+                            for session in sessions where change.sparesSessions { try session.ok(Self.read) }
+                            for session in sessions where !change.sparesSessions {
                                 try waitUntil("\(name): sessions from before do not read", within: 10) { try session.run(Self.read).error != nil }
                             }
                         }

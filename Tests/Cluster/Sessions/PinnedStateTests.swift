@@ -127,7 +127,6 @@ extension ClusterTier {
                     if !item.end.isEmpty { #expect(try inUse() == none, "\(item), ended by \(item.end)") }
                     try client.ok(".reset")
                     #expect(try inUse() == none, "\(item), reset")
-                    // A query that has proven fast would open a connection for many.
                     #expect(try client.run("DELETE FROM d.t WHERE 0").error == nil, "\(item)")
                 }
                 for item in Self.notKept {

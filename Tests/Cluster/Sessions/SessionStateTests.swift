@@ -34,6 +34,19 @@ extension LongTier {
             }
         }
 
+        @Test func `the process list shows that DDL waits for a table between its attempts`() throws {
+            try Cluster.runWithSchema([Self.table]) { cluster in
+                let holder = try Driver(cluster.master, database: "d")
+                for sql in ["BEGIN", "SELECT * FROM t"] { try holder.run(sql) }
+                nonisolated(unsafe) let driver = try Driver(cluster.master, database: "d")
+                let alter = Background { _ = try driver.run("ALTER TABLE t ADD added INT") }
+                let state = "SELECT STATE FROM information_schema.PROCESSLIST WHERE ID = \(driver.threadID)"
+                try waitUntil("it waits") { try holder.run(state) == ["Waiting for table metadata lock"] }
+                try holder.run("COMMIT")
+                try alter.value()
+            }
+        }
+
         @Test func `a session has one ID in the greeting, its functions, the process list and KILL`() throws {
             try Cluster.runWithSchema([Self.table, "INSERT INTO t (v) VALUES (0)"]) { cluster in
                 let killer = try Driver(cluster.slave(2))

@@ -84,7 +84,7 @@ extension ClusterTier {
             }
         }
 
-        @Test func `LAST_INSERT_ID is a session's own, though sessions share connections`() throws {
+        @Test func `LAST_INSERT_ID is a session's own`() throws {
             try run { cluster in
                 let (a, b) = (try cluster.master.connect(), try cluster.master.connect())
                 let mine = try #require(try a.ok("INSERT INTO d.t (v) VALUES (1)").fields["insert_id"])

@@ -107,13 +107,13 @@ extension ClusterTier {
             }
         }
 
-        @Test func `a count that another session has overwritten is refused`() throws {
+        @Test func `a parked session keeps its count`() throws {
             try Cluster.runWithSchema(Self.schema, ["pool": #"{"connectionsMax": 1}"#]) { cluster in
                 for reader in ["CALL report_found()", "SELECT get_found()", "SELECT FOUND_ROWS()"] {
                     let driver = try session(cluster.master, Self.query)
                     _ = try session(cluster.master, "SELECT SQL_CALC_FOUND_ROWS * FROM seq_1_to_9 LIMIT 1")
                     try driver.run("DO 1")
-                    try driver.refused(1105, reader)
+                    #expect(try driver.run(reader) == ["7"])
                 }
             }
         }

@@ -27,21 +27,25 @@ import SchemaCatalog
         (SELECT GROUP_CONCAT(CONCAT_WS(',', Host, User, Role, Admin_option) ORDER BY Host, User, Role) FROM mysql.roles_mapping \
         WHERE User LIKE 'ddbnode\\_%' AND NOT (User IN ('ddbnode_accounts', 'ddbnode_admin') AND Admin_option = 'Y')), \
         (SELECT GROUP_CONCAT(CONCAT_WS(',', Host, User, Table_name, Table_priv, Column_priv) ORDER BY Host, User, Table_name) FROM mysql.tables_priv \
-        WHERE Db = 'ddbnode'))) AS mark
+        WHERE Db = 'ddbnode'), (SELECT GROUP_CONCAT(User, Routine_name ORDER BY User) FROM mysql.procs_priv WHERE Db = 'ddbnode'))) AS mark
         """
 
     let control: ControlConnection
     let unlogged: ControlConnection
     let schema: SharedSchema
+    /// Nil for an external database.
+    let procedure: ConnectionIDProcedure?
+
+    private var sharedStatements: [String] { Self.publicGrantStatements + (procedure?.definitionSQL ?? []) }
 
     /// - Parameter opensMemoryTables: pass true on a slave. The server would otherwise log a TRUNCATE on each MEMORY table's first use.
     package func createNodeTables(opensMemoryTables: Bool, done: @escaping LocalDatabase.ResultHandler<Void>) {
-        runUnlogged(Self.createTableStatements + Self.publicGrantStatements + (opensMemoryTables ? [MemoryTables.openingSQL(schema)] : []), done)
+        runUnlogged(Self.createTableStatements + sharedStatements + (opensMemoryTables ? [MemoryTables.openingSQL(schema)] : []), done)
     }
 
     /// Restores the accounts that the server was started with. If `replacing` is false, they are not dropped, so clients keep their privileges.
     package func restoreAccounts(of server: DatabaseServer, replacing: Bool, done: @escaping LocalDatabase.ResultHandler<Void>) {
-        runUnlogged(server.accountStatements(replacing: replacing) + Self.publicGrantStatements, done)
+        runUnlogged(server.accountStatements(replacing: replacing) + sharedStatements, done)
     }
 
     /// Reads a hash of the passwords, privileges, roles and locks of the node's accounts, and of all grants on its database.

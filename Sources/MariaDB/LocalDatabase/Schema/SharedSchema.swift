@@ -15,15 +15,19 @@ package final class SharedSchema: Sendable {
         var isBehindLog: Bool { seenSequence < expectedSequence }
     }
 
-    private static let waitMsMax: Int = 2000
+    package static let waitMsMax: Int = 2000
     private static let pollMs: Int = 2
 
     package let definitionChanges: DefinitionChanges = DefinitionChanges()
     private let state: Mutex<State> = Mutex(State())
     /// A lock-free copy, because every statement reads it.
     private let traitBits: Atomic<UInt32> = Atomic(SchemaTraits.stale.rawValue)
+    private let updateCount: Atomic<UInt64> = Atomic(0)
 
     package init() {}
+
+    /// A number that changes whenever an answer may.
+    package var generation: UInt64 { updateCount.load(ordering: .acquiring) }
 
     /// The traits that any object has.
     package var traits: SchemaTraits { SchemaTraits(rawValue: traitBits.load(ordering: .acquiring)) }
@@ -46,13 +50,23 @@ package final class SharedSchema: Sendable {
         done: @escaping (Bool?) -> Void
     ) {
         guard !traits.isDisjoint(with: trait.union(.stale)) else { return done(false) }
-        let (text, deadlineMs): (Mentions, Int) = (text(), EventLoop.nowMs() + Self.waitMsMax)
+        awaitTraits(reachedBy: text(), along: path, millisecondsMax: Self.waitMsMax, on: loop) { done($0?.contains(trait)) }
+    }
+
+    /// Returns the traits of the objects that the text reaches, or nil if one of them must be read first.
+    package func traits(reachedBy text: Mentions, along path: SchemaIndex.Path) -> SchemaTraits? {
+        let reach: SchemaIndex.Reach? = state.withLock { $0.isBehindLog ? nil : $0.index.reach(of: text, along: path) }
+        return reach.flatMap { $0.isComplete ? $0.traits : nil }
+    }
+
+    /// Calls `done` with nil if the objects cannot be read in time.
+    package func awaitTraits(
+        reachedBy text: Mentions, along path: SchemaIndex.Path, millisecondsMax: Int, on loop: EventLoop, done: @escaping (SchemaTraits?) -> Void
+    ) {
+        let deadlineMs: Int = EventLoop.nowMs() + millisecondsMax
         func attempt() {
-            let (reach, hasFailed): (SchemaIndex.Reach?, Bool) = state.withLock {
-                ($0.isBehindLog ? nil : $0.index.reach(of: text, along: path), $0.hasFailed)
-            }
-            if let reach, reach.isComplete { return done(reach.traits.contains(trait)) }
-            guard !hasFailed, EventLoop.nowMs() < deadlineMs else { return done(nil) }
+            if let found = traits(reachedBy: text, along: path) { return done(found) }
+            guard !state.withLock(\.hasFailed), EventLoop.nowMs() < deadlineMs else { return done(nil) }
             requestReading()
             loop.after(milliseconds: Self.pollMs) { attempt() }
         }
@@ -89,7 +103,10 @@ package final class SharedSchema: Sendable {
 
     private func update<Value: Sendable>(_ body: (inout State) -> Value) -> Value {
         state.withLock { state in
-            defer { traitBits.store(state.index.traits.union(state.isBehindLog ? .stale : []).rawValue, ordering: .releasing) }
+            defer {
+                traitBits.store(state.index.traits.union(state.isBehindLog ? .stale : []).rawValue, ordering: .releasing)
+                updateCount.wrappingAdd(1, ordering: .releasing)
+            }
             return body(&state)
         }
     }

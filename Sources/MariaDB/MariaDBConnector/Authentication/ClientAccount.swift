@@ -1,3 +1,5 @@
+import Digests
+
 /// Decides which accounts a client may log in with.
 enum ClientAccount {
     /// These plugins authenticate the node's process instead of the client.
@@ -50,15 +52,17 @@ enum ClientAccount {
                 guard case .success(let user?) = currentUser, let definition = found.firstField else { return done(.failure(notForClientsError)) }
                 // Return without recording a password hash, so that this connection is never shared with other clients.
                 if isNodesUser, trustsNodeProcess(definition) { return runPrivilegeCheck(question, connection, done) }
-                guard !isReserved(user), !trustsNodeProcess(definition), !isInstallersRoot(user, definition) else {
+                if let hash = connection.login.recoverPasswordHash(by: definition) {
+                    connection.target.account = connection.target.account.with(passwordHash: hash)
+                }
+                guard !isReserved(user), !trustsNodeProcess(definition) || hasPassword(of: definition, connection),
+                    !isInstallersRoot(user, definition)
+                else {
                     return done(.failure(notForClientsError))
                 }
                 // With skip_name_resolve, the server treats every client on its Unix socket as localhost.
                 if connection.target.account.clientHost != nil, user.hasSuffix("@localhost") { return done(.failure(localOnlyError)) }
                 connection.login.requiresOnlyPassword = requiresOnlyPassword(definition) && sessionsMax <= 0
-                if let hash = connection.login.recoverPasswordHash(by: definition) {
-                    connection.target.account = connection.target.account.with(passwordHash: hash)
-                }
                 connection.login.verifiedCredential = NativePassword.publicKey(in: definition, plugin: connection.login.relayedExchange?.plugin)
                 guard sessionsMax > 0 else { return runPrivilegeCheck(question, connection, done) }
                 recordLimit(
@@ -106,6 +110,12 @@ enum ClientAccount {
 
     /// `SHOW CREATE USER` prints other conditions after the quoted password hash: `REQUIRE …`, `WITH MAX_…`, `PASSWORD EXPIRE …`, `ACCOUNT LOCK`.
     private static func requiresOnlyPassword(_ definition: String) -> Bool { definition.hasSuffix("'") && !definition.contains("REQUIRE") }
+
+    /// Whether the client has proved one of the account's passwords, whichever plugin the server has then accepted.
+    private static func hasPassword(of definition: String, _ connection: MariaDBConnection) -> Bool {
+        let proved: [UInt8] = connection.target.account.passwordSHA1
+        return !proved.isEmpty && NativePassword.storedHashes(in: definition).contains { Digests.constantTimeEquals($0, Digests.sha1(proved)) }
+    }
 
     private static func isReserved(_ account: String) -> Bool { account == "root@localhost" || account.hasPrefix("ddbnode_") }
 

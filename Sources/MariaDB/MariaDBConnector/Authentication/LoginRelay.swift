@@ -75,6 +75,9 @@ package enum NativePassword {
 }
 
 extension DatabaseAccount {
+    /// It is empty for an account without a password.
+    var passwordSHA1: [UInt8] { passwordHash ?? (password.isEmpty ? [] : Digests.sha1(Array(password.utf8))) }
+
     /// A copy for comparisons only. It holds the double SHA-1 that the database stores, which cannot be used to log in.
     package var comparisonCopy: DatabaseAccount? {
         passwordHash.map { with(passwordHash: Digests.sha1($0)) }

@@ -21,6 +21,7 @@ final class PacketLogin: ChannelHandler {
     private var dialer: Dialer?
     private var done: ((Result<AuthenticatedSocket, DatabaseError>) -> Void)?
     private(set) var relayedExchange = RelayedExchange()
+    private var answeredChallenge: [UInt8]?
 
     /// `done` is called once, possibly before `start()` returns, unless `cancel()` comes first.
     init(
@@ -99,6 +100,9 @@ final class PacketLogin: ChannelHandler {
 
     private func answerChallenge(_ question: [UInt8]) {
         let wanted = question.withUnsafeBytes { AuthSwitch(payload: $0) }
+        // An account with two passwords repeats its challenge, but some drivers answer only one.
+        if isRelayed, question == answeredChallenge { return channel?.write(exchange.frameAuthResponse(relayedExchange.clientResponse)) ?? () }
+        answeredChallenge = wanted?.plugin == NativePassword.plugin ? question : nil
         if let wanted { relayedExchange = RelayedExchange(plugin: wanted.plugin, salt: Array(wanted.data.prefix(Greeting.saltBytes))) }
         guard !isRelayed else {
             guard let relay else { return finish(.failure(.clientGone)) }

@@ -107,8 +107,14 @@ package final class ConnectAttempt {
             packetLogin = nil
             self.connection = connection
             if target.keepsAccountLimits {
+                connection.query("SELECT CURRENT_USER(), CURRENT_ROLE() LIMIT 1") { [weak connection] in
+                    if let connection, let row = (try? $0.get())?.rows.first {
+                        (connection.login.currentUser, connection.login.role) = (row[0], row[1])
+                    }
+                }
+                // The setup of a reused connection would count toward an hourly limit.
                 connection.query("SHOW CREATE USER") { [weak connection] in
-                    connection?.login.hasHourlyLimit = (try? $0.get())?.firstField?.contains(#/\sMAX_(QUERIES|UPDATES)_PER_HOUR \d+[^']*$/#) == true
+                    if (try? $0.get())?.firstField?.contains(#/\sMAX_[A-Z]+_PER_HOUR \d+[^']*$/#) == true { connection?.isReusable = false }
                 }
                 // Without such a limit there is no row, so FOUND_ROWS() stays 0.
                 connection.query("SELECT @@max_statement_time FROM DUAL WHERE @@max_statement_time <> @@GLOBAL.max_statement_time LIMIT 1") {

@@ -9,15 +9,17 @@ package struct LoginFacts {
     var connectionLimit: ConnectionLimit?
     /// The account's `MAX_STATEMENT_TIME`, which a server applies only at a login.
     var statementSecondsMax: Double?
-    /// Whether the account has `MAX_QUERIES_PER_HOUR` or `MAX_UPDATES_PER_HOUR`, which a server no longer applies after a reset.
-    var hasHourlyLimit: Bool = false
+    /// The account that the server has matched, as `user@host`, and its default role.
+    var currentUser: String?, role: String?
+    /// Nil unless clients log in with accounts.
+    package internal(set) var watchedAccount: WatchedAccount?
     /// See `VerifiedLogin.requiresOnlyPassword`.
     var requiresOnlyPassword: Bool = false
     /// The account's stored `ed25519` or `parsec` credential. The client can derive the same value from its password,
     /// which the node does not know.
     package internal(set) var verifiedCredential: [UInt8]?
     /// The pool's privilege generation at the time the connection was opened.
-    var privilegeGeneration: UInt64 = 0
+    package internal(set) var privilegeGeneration: UInt64 = 0
 
     /// Whether the pool is unable to open another connection with this login.
     package var isIrreplaceable: Bool { relayedExchange != nil || isPasswordExpired }
@@ -35,7 +37,7 @@ package struct LoginFacts {
     }
 }
 
-/// An account's `MAX_USER_CONNECTIONS`, or the server's `max_user_connections`. Sessions share connections, so a node counts the sessions itself.
+/// An account's `MAX_USER_CONNECTIONS`, or the server's `max_user_connections`. A parked session has no connection, so a node counts the sessions itself.
 package struct ConnectionLimit: Sendable {
     /// The form is `user@host`.
     package let account: String

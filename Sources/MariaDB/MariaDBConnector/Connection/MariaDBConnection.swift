@@ -14,7 +14,6 @@ package final class MariaDBConnection: ChannelHandler {
     package internal(set) var target: DatabaseTarget
     package internal(set) var login: LoginFacts = LoginFacts()
     package let session: ReportedSession = ReportedSession()
-    package var residue: SessionResidue = SessionResidue()
     package var upload: FileUpload = FileUpload()
     let channel: Channel
     private var packets = PacketReader(payloadBytesMax: StatementReply.payloadBytesMax)
@@ -35,6 +34,10 @@ package final class MariaDBConnection: ChannelHandler {
     package var transaction: IdentifiedTransaction?
     /// The number of times that the session was reset.
     package private(set) var resetCount: UInt = 0
+    /// The pool in which the connection has a slot, while a caller holds it.
+    package internal(set) weak var pool: (any ConnectionLender)?
+    /// It is false after anything that a reset may not undo, such as a kill that has yet to arrive.
+    package var isReusable: Bool = true
     /// Called at most once.
     package var onLostWhileIdle: (() -> Void)?
 
@@ -75,19 +78,51 @@ package final class MariaDBConnection: ChannelHandler {
     /// Sends COM_PING, and ignores its reply.
     package func ping() { send(Command.ping, UnsafeRawBufferPointer(start: nil, count: 0), CollectedRows { _ in }) }
 
-    /// Resets the session (COM_RESET_CONNECTION) and reruns the target's setup. The default database does not change.
+    /// Resets the session (COM_RESET_CONNECTION) and reruns the target's setup. The default database, the role and `FOUND_ROWS()` stay.
     package func resetSession(done: @escaping (Result<SmallResult, DatabaseError>) -> Void) {
-        resetCount += 1
-        session.connectionWasReset()
-        residue.connectionWasReset()
-        statementCache = PreparedStatementCache()
-        let first = OnceCallback(done)
+        forgetSession(keepsDatabase: true)
+        let first: OnceCallback = OnceCallback(done)
         send(Command.reset, UnsafeRawBufferPointer(start: nil, count: 0), CollectedRows { if case .failure = $0 { first.call($0) } })
-        // This query clears FOUND_ROWS(), which a reset leaves unchanged.
-        query("SELECT 1 LIMIT 0") { if case .failure = $0 { first.call($0) } }
-        let setup = (login.statementSecondsMax.map { ["SET SESSION max_statement_time=\($0)"] } ?? []) + target.allSetupStatements
-        for statement in setup.dropLast() { query(statement) { if case .failure = $0 { first.call($0) } } }
-        query(setup.last ?? "DO 0") { first.call($0) }
+        run((login.statementSecondsMax.map { ["SET SESSION max_statement_time=\($0)"] } ?? []) + target.allSetupStatements, first)
+    }
+
+    /// Makes the connection equal to a new one, by COM_CHANGE_USER. Unlike a reset, that also leaves the default database.
+    func logInAgain(done: @escaping (_ isLikeNew: Bool) -> Void) {
+        forgetSession(keepsDatabase: false)
+        let loggedIn: CollectedRows = CollectedRows { [self] result in
+            guard case .success = result else { return done(false) }
+            // The server keeps the profiles, the name of a role, and FOUND_ROWS(). A query without a row sets that to 0.
+            var hasNoProfiles: Bool = false
+            query("SHOW PROFILES") { hasNoProfiles = (try? $0.get())?.rows.isEmpty == true }
+            let role: String = login.role.map { SQLText.hexLiteral(Array($0.utf8), in: "binary") } ?? "NULL"
+            var hasFirstRole: Bool = false
+            query("SELECT 1 FROM DUAL WHERE NOT (CAST(CURRENT_ROLE() AS BINARY) <=> \(role)) LIMIT 1") {
+                hasFirstRole = (try? $0.get())?.rows.isEmpty == true
+            }
+            run(target.allSetupStatements, OnceCallback { done(hasNoProfiles && hasFirstRole && (try? $0.get()) != nil) })
+        }
+        send(Command.changeUser, LoginExchange.changeUserPayload(user: target.account.user), .changeUser, loggedIn)
+    }
+
+    /// Gives `FOUND_ROWS()` and `ROW_COUNT()` the values of a new connection.
+    func clearCounts() { for sql in ["SELECT 1 LIMIT 0", "DO 0"] { query(sql) { _ in } } }
+
+    private func forgetSession(keepsDatabase: Bool) {
+        resetCount += 1
+        session.connectionWasReset(keepsDatabase: keepsDatabase)
+        statementCache = PreparedStatementCache()
+    }
+
+    /// Pipelines the statements. `first` receives the first failure, or else the last result.
+    private func run(_ statements: [String], _ first: OnceCallback) {
+        for statement in statements.dropLast() { query(statement) { if case .failure = $0 { first.call($0) } } }
+        query(statements.last ?? "DO 0") { first.call($0) }
+    }
+
+    private func answer(_ challenge: AuthSwitch) {
+        guard challenge.plugin == NativePassword.plugin else { return closeWithError(.cannotRepeatLogin) }
+        let response: [UInt8] = NativePassword.challengeResponse(target.account.passwordSHA1, salt: Array(challenge.data.prefix(Greeting.saltBytes)))
+        channel.write(PacketWriter.framed(response, sequence: 2))
     }
 
     private func send(_ command: UInt8, _ payload: UnsafeRawBufferPointer, _ sink: any ResultSink<DatabaseError>) {
@@ -119,7 +154,7 @@ package final class MariaDBConnection: ChannelHandler {
     /// Prepares the parser for the reply to the oldest request in flight.
     private func expectNextReply() {
         switch requests.firstKind {
-        case .query: replyParser.expect(.query)
+        case .query, .changeUser: replyParser.expect(.query)
         case .preparation: replyParser.expect(.preparation)
         case .execution(let statement): replyParser.expect(.execution(statement.columns))
         case .fetch: replyParser.expect(.fetch)
@@ -143,13 +178,6 @@ package final class MariaDBConnection: ChannelHandler {
         query("SET character_set_client=utf8mb4") { _ in }
         query(sql) { entered = $0 }
         query("SET character_set_client=\(charset)") { done($0.flatMap { _ in entered }) }
-    }
-
-    /// Returns the sink of the running request and the other sinks queued behind it. The queued sinks' replies go to a `replacement` instead.
-    func redirectQueuedReplies(_ replacement: () -> any ResultSink<DatabaseError>) -> (
-        first: (any ResultSink<DatabaseError>)?, others: [any ResultSink<DatabaseError>]
-    ) {
-        (requests.firstSink, requests.replaceLaterSinks(replacement))
     }
 
     /// Sends the next chunk of the file that LOAD DATA LOCAL reads. An empty chunk marks the end.
@@ -245,6 +273,7 @@ package final class MariaDBConnection: ChannelHandler {
     private func process(_ payload: UnsafeRawBufferPointer) {
         // A packet on an idle connection means that the server is shutting down or the session was killed.
         guard let sink = requests.firstSink else { return closeWithError(DatabaseError.closed) }
+        if case .changeUser = requests.firstKind, let challenge = AuthSwitch(payload: payload) { return answer(challenge) }
         switch replyParser.received(payload) {
         case .partial: break
         case .columns(let columns):
@@ -283,7 +312,7 @@ package final class MariaDBConnection: ChannelHandler {
         switch requests.firstKind {
         case .execution(let statement): statement.hasCursor = end.status.contains(.cursorExists)
         case .fetch(let statement): if end.status.contains(.lastRowSent) { statement.hasCursor = false }
-        case .query, .preparation, .fieldList: break
+        case .query, .preparation, .fieldList, .changeUser: break
         }
         if !result.hasMoreResults { finishRequest() }
         sink.ended(result)
@@ -291,7 +320,6 @@ package final class MariaDBConnection: ChannelHandler {
 
     private func record(_ change: SessionChange, in result: inout ResultEnd) {
         let isAmbiguous: Bool = session.isAmbiguous(change)
-        if isAmbiguous { residue.needsReset = true }
         result.position = session.statementEnded(with: change, inTransaction: status.contains(.inTransaction)).map { Position($0) }
         result.sessionTrackingData = session.hidesTransaction(in: change) ? change.stateInfoWithoutTransaction : change.rawStateInfo
         result.hasSessionChanged = change.hasStateChange && !isAmbiguous
@@ -318,7 +346,7 @@ package final class MariaDBConnection: ChannelHandler {
     /// If PREPARE failed, the pipelined EXECUTE fails too. Returns the error of the PREPARE, which names the cause.
     private func causeOfFailure(_ error: DatabaseError) -> DatabaseError {
         switch requests.firstKind {
-        case .query, .fetch, .fieldList: return error
+        case .query, .fetch, .fieldList, .changeUser: return error
         case .preparation(let statement):
             statement.prepareError = statement.prepareError ?? error
             return error
@@ -362,6 +390,9 @@ package final class MariaDBConnection: ChannelHandler {
         guard end != .closedLocally else { return }
         failAll(DatabaseError.connectionLost)
     }
+
+    /// Ends the connection as if it had broken, so that the sinks of its requests learn of it.
+    package func fail() { if isOpen { closeWithError(DatabaseError.connectionLost) } }
 
     private func closeWithError(_ error: DatabaseError) {
         channel.close()

@@ -39,8 +39,6 @@ struct PreparedStatementCache {
         var hash: UInt64 { sql.withUnsafeBytes { Digests.xxh3($0, seed: 0) } }
     }
 
-    private static let cachedStatementsMax = 64
-
     /// A search of so few entries costs less than the hashing of a dictionary.
     private var entries: [(hash: UInt64, used: UInt64, statement: ServerPreparedStatement)] = []
     private var useCounter: UInt64 = 0
@@ -66,19 +64,13 @@ struct PreparedStatementCache {
         useCounter += 1
         let same: Int? = index(of: statement.key)
         entries.append((statement.key.hash, useCounter, statement))
-        let oldest: Int? = entries.count > Self.cachedStatementsMax ? entries.indices.min { entries[$0].used < entries[$1].used } : nil
+        let oldest: Int? = entries.count > PoolLimits.cachedStatementsMax ? entries.indices.min { entries[$0].used < entries[$1].used } : nil
         return (same ?? oldest).map { entries.remove(at: $0).statement }
     }
 }
 
 extension PreparedStatementCache {
     mutating func removeCursor(_ statement: UInt32) -> ServerPreparedStatement? { cursorStatements.removeValue(forKey: statement) }
-
-    mutating func removeAllCursors() -> [ServerPreparedStatement] {
-        guard !cursorStatements.isEmpty else { return [] }
-        defer { cursorStatements = [:] }
-        return Array(cursorStatements.values)
-    }
 }
 
 /// The kind of a request, which determines the format of its reply.
@@ -88,6 +80,7 @@ enum RequestKind {
     case execution(ServerPreparedStatement)
     case fetch(ServerPreparedStatement)
     case fieldList
+    case changeUser
 }
 
 /// The protocol's command codes.
@@ -96,6 +89,7 @@ enum Command {
     static let query: UInt8 = 0x03
     static let fieldList: UInt8 = 0x04
     static let ping: UInt8 = 0x0e
+    static let changeUser: UInt8 = 0x11
     static let prepare: UInt8 = 0x16
     static let sendLongData: UInt8 = 0x18
     static let closeStatement: UInt8 = 0x19
@@ -176,8 +170,6 @@ extension MariaDBConnection {
         !statementCache.cursorStatements.isEmpty && statementCache.cursorStatements.values.contains(where: \.hasCursor)
     }
     package func closeCursor(_ statement: UInt32) { if let own = statementCache.removeCursor(statement) { close(own) } }
-    /// Closes all cursors, so that the connection's next user inherits none.
-    package func closeCursors() { for own in statementCache.removeAllCursors() { close(own) } }
 }
 
 /// Discards the reply to a pipelined PREPARE. The following request reports any failure.

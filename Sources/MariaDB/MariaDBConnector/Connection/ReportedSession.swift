@@ -26,6 +26,10 @@ package final class ReportedSession {
     package private(set) var database: [UInt8]? { didSet { changeCount &+= 1 } }
     /// The last `@@last_gtid`.
     package private(set) var lastGTID: GTID?
+    /// The connection's `LAST_INSERT_ID()`, as the node has last read or set it.
+    package var insertID: UInt64 = 0
+    /// The value that the node has given to `CONNECTION_ID()`, or nil if the function returns the connection's own ID.
+    package var pseudoThreadID: UInt?
     private var transactionTracker: TransactionTracker = TransactionTracker()
 
     package var transactionWrites: TransactionWrites { transactionTracker.writes }
@@ -57,8 +61,10 @@ package final class ReportedSession {
     func statementEndedWithoutChange(inTransaction: Bool) { transactionTracker.replied(reporting: nil, inTransaction: inTransaction) }
     func statementFailed() { transactionTracker.failed() }
 
-    /// A reset leaves the default database unchanged.
-    func connectionWasReset() {
+    func connectionWasReset(keepsDatabase: Bool) {
+        if !keepsDatabase { database = nil }
+        insertID = 0
+        pseudoThreadID = nil
         sqlMode = nil
         variables = [:]
         lastGTID = nil

@@ -1,7 +1,7 @@
 /// The requests in flight on a connection, in order. The server's next packet belongs to the first one.
 struct RequestQueue {
     struct Request {
-        var sink: any ResultSink<DatabaseError>
+        let sink: any ResultSink<DatabaseError>
         /// The number of bytes written to the channel before this request.
         let streamOffset: UInt64
         var kind: RequestKind = .query
@@ -26,17 +26,6 @@ struct RequestQueue {
     @discardableResult mutating func takeAll() -> ArraySlice<Request> {
         defer { answeredCount = requests.count }
         return requests[answeredCount...]
-    }
-
-    /// Gives every request a `replacement`, except those with the first request's sink. Returns the replaced sinks.
-    mutating func replaceLaterSinks(_ replacement: () -> any ResultSink<DatabaseError>) -> [any ResultSink<DatabaseError>] {
-        let first: (any ResultSink<DatabaseError>)? = firstSink
-        var replaced: [any ResultSink<DatabaseError>] = []
-        for index in requests.indices.dropFirst(answeredCount) where requests[index].sink !== first {
-            replaced.append(requests[index].sink)
-            requests[index].sink = replacement()
-        }
-        return replaced
     }
 
     /// Removes answered requests in batches, because many are answered at once.

@@ -61,15 +61,15 @@ extension ConnectionPool {
         connect(to: target, relay: proof.relay) { [self] result in
             switch result {
             case .success(let connection):
-                connection.login.privilegeGeneration = age
-                reconnectBackoff.recordSuccess()
+                loginSucceeded(on: connection, generation: age)
                 ClientAccount.check(connection, asking: proof.privilegeCheckSQL, isNodesUser: proof.relay?.isNodeSystemUser ?? false) {
                     [self] found in
                     // The check may have added the password hash to the account, which changes its key in the pool.
                     budget.adjustInUseCount(poolIndex, proof.account.withoutLoginOptions, -1)
                     use(connection)
                     let kept = connection.login.isIrreplaceable ? connection : nil
-                    if case .failure = found { discard(connection) } else if kept == nil { release(connection) }
+                    connection.clearCounts()
+                    if case .failure = found { discard(connection) } else if kept == nil { addToPool(connection) }
                     // A check that the database did not finish says nothing about the password.
                     proof.done(
                         found.mapError { $0.isUnreachable ? .databaseDown($0) : .refused($0) }.map {

@@ -1,11 +1,11 @@
 package import EventLoop
 import MySQLProtocol
 
-/// A pool of connections to the node's database, shared by sessions that keep no state in them.
+/// A pool of connections to the node's database. Each caller gets one that is new, or has been reset to be like a new one.
 ///
 /// The connections of all accounts and all event loops count against one limit, and no account or loop can exhaust it: see `PoolBudget` and
 /// `PoolShares`. While the database is down, callers wait and the pool retries with exponential backoff.
-package final class ConnectionPool {
+package final class ConnectionPool: ConnectionLender {
     let loop: EventLoop
     private let queryKiller: QueryKiller
     package var limits: PoolLimits { didSet { budget.connectionsMax = limits.connectionsMax } }
@@ -13,7 +13,7 @@ package final class ConnectionPool {
     /// This pool's index among the pools that share `budget`.
     var poolIndex = 0
     /// Whether this pool has reported to `budget` that its callers are waiting.
-    private var hasBlockedWaiters = false
+    package private(set) var hasBlockedWaiters = false
     /// The connection parameters, including the default account. Nil while the database is known to be down.
     var target: DatabaseTarget?
     private var idleConnections = IdleConnections()
@@ -21,23 +21,19 @@ package final class ConnectionPool {
     private var reportedWaiterCount = 0
     var pendingLogins: [PendingLogin] = []
     private var lastTicket: UInt64 = 0
-    private var lastDatabaseDropMs = 0
     let reconnectBackoff: ReconnectBackoff
     var isClosed = false
-    private let sharedPrivilegeGeneration: PrivilegeGeneration
+    let sharedPrivilegeGeneration: PrivilegeGeneration
     /// The privilege generation when this pool last checked it.
     var privilegeGeneration: UInt64
-    /// Called when privileges have changed. Connections that are currently shared must not run further statements.
-    package var onPrivilegesChanged: (() -> Void)?
     /// The budget of the clients' pools, if this is another one. Their idle connections count toward an account's limit too.
     package var clientBudget: PoolBudget?
-    /// Called when callers on any loop are waiting and no idle connection can be closed for them. Sessions should release the connections they can.
+    /// Called when callers on any loop begin to wait at the limit.
     package var onSlotShortage: (() -> Void)?
-    /// The number of connections that callers hold, on all loops.
-    package var inUseCount: Int { budget.inUseCount }
-    package var waiterCount: Int { queue.count }
-    /// Whether a caller on any loop is waiting for a free connection slot.
-    package var hasSlotShortage: Bool { hasBlockedWaiters || budget.isAnyPoolWaiting(except: poolIndex) }
+    /// The number of released connections that will soon be available.
+    package private(set) var resettingCount: Int = 0 { didSet { budget.adjustResettingCount(resettingCount - oldValue) } }
+    /// Whether a caller on any loop is waiting at the limit.
+    package var hasSlotShortage: Bool { hasBlockedWaiters || budget.hasWaitingPools }
 
     /// - Parameters:
     ///   - budget: shared with the pools of other loops. If nil, this pool has all connections to itself.
@@ -88,25 +84,21 @@ package final class ConnectionPool {
         guard age != privilegeGeneration else { return }
         privilegeGeneration = age
         closeIdle()
-        onPrivilegesChanged?()
         openForWaiters()
     }
 
     // MARK: Acquiring and releasing
 
-    /// Provides a connection of `account` (nil for the default account). Among idle connections, the one with ID `preferred` comes first, then one
-    /// that is in `database`. If none is idle, opens one or waits. Returns a ticket for the wait, which is void if `done` has already been called.
-    package func acquire(
-        account: DatabaseAccount?, database: [UInt8]?, preferred: UInt?,
-        done: @escaping (Result<MariaDBConnection, PoolError>) -> Void
-    ) -> PoolTicket? {
+    /// Provides an idle connection of `account` (nil for the default account). If none is idle, opens one or waits.
+    /// Returns a ticket for the wait, which is void if `done` has already been called.
+    package func acquire(account: DatabaseAccount?, done: @escaping (Result<MariaDBConnection, PoolError>) -> Void) -> PoolTicket? {
         guard !isClosed else {
             done(.failure(.closed))
             return nil
         }
         checkPrivilegeGeneration()
         if queue.isEmpty || queue.openingCount == 0, let wanted = account ?? target?.account, mayAcquire(wanted),
-            let connection = removeIdle(wanted, database, preferred)
+            let connection = removeIdle(wanted)
         {
             use(connection)
             done(.success(connection))
@@ -118,9 +110,15 @@ package final class ConnectionPool {
         }
         let ticket = nextTicket()
         let timer = loop.after(milliseconds: limits.waitTimeoutMs) { [weak self] in self?.failWaitingRequest(ticket) }
-        queue.add(PoolWaiter(ticket: ticket, account: account, database: database, timer: timer, done: done))
+        queue.add(PoolWaiter(ticket: ticket, account: account, timer: timer, done: done))
         openForWaiters()
         return ticket
+    }
+
+    /// Whether `acquire` would not have to wait for another caller's connection.
+    package func hasRoom(for account: DatabaseAccount?) -> Bool {
+        guard let wanted = account ?? target?.account, target != nil else { return false }
+        return !hasSlotShortage && reconnectBackoff.lastError == nil && budget.isWithinLimits(slotRequest(wanted))
     }
 
     func nextTicket() -> PoolTicket {
@@ -135,18 +133,6 @@ package final class ConnectionPool {
         if hasBlockedWaiters { openForWaiters() }
     }
 
-    /// Whether a connection of `account` (nil for the default) used `database` in the last second. If so, the database exists and is accessible.
-    package func wasRecentlyUsed(in database: [UInt8], _ account: DatabaseAccount?) -> Bool {
-        checkPrivilegeGeneration()
-        let sinceMs = max(EventLoop.nowMs() - Self.recentUseWindowMs, lastDatabaseDropMs)
-        return (account ?? target?.account).map { idleConnections.hasRecentlyUsed($0, in: database, sinceMs: sinceMs) } ?? false
-    }
-
-    private static let recentUseWindowMs = 1000
-
-    /// Records that a database may have been dropped.
-    package func databaseDropped() { lastDatabaseDropMs = EventLoop.nowMs() }
-
     /// Resets a connection to the state of a newly opened one, while its session continues to hold it.
     package func resetSession(_ connection: MariaDBConnection, done: @escaping (Result<SmallResult, DatabaseError>) -> Void) {
         connection.target.setupStatements = target?.setupStatements ?? connection.target.setupStatements
@@ -154,8 +140,19 @@ package final class ConnectionPool {
         connection.resetSession(done: done)
     }
 
-    /// Returns a connection to the pool. The connection must hold no session state.
-    package func release(_ connection: MariaDBConnection) { addToPool(connection) }
+    /// Resets a connection for the next caller, or closes it if that would not make it like a new one. It ignores one that has no slot.
+    package func release(_ connection: MariaDBConnection) {
+        guard connection.pool != nil else { return }
+        checkPrivilegeGeneration()
+        let isAtRest: Bool = connection.isIdle && connection.transaction == nil
+        guard !isClosed, isAtRest, connection.isReusable, !connection.login.isIrreplaceable, isCurrent(connection) else { return discard(connection) }
+        connection.onLostWhileIdle = nil
+        resettingCount += 1
+        connection.logInAgain { [self] isLikeNew in
+            resettingCount -= 1
+            if isLikeNew { addToPool(connection) } else { discard(connection) }
+        }
+    }
 
     /// Whether the connection was opened for the current endpoint, node role and privilege generation.
     package func isCurrent(_ connection: MariaDBConnection) -> Bool {
@@ -164,16 +161,17 @@ package final class ConnectionPool {
     }
 
     /// - Parameter isNew: the connection was just opened for a waiter of this pool. That waiter gets it even if other pools are waiting by now.
-    private func addToPool(_ connection: MariaDBConnection, isNew: Bool = false) {
+    func addToPool(_ connection: MariaDBConnection, isNew: Bool = false) {
         checkPrivilegeGeneration()
         markNotInUse(connection)
-        let hasLostLimit: Bool = connection.login.hasHourlyLimit && connection.resetCount > 0
         // The node's role, and with it the setup statements, may have changed since the connection was opened.
-        guard connection.isIdle, !isClosed, isCurrent(connection), !hasLostLimit, let target else {
+        guard !isClosed, isCurrent(connection), let target else {
             close(connection)
             return openForWaiters()
         }
-        if let waiter = queue.waiters.first(where: { matches(connection, $0, target) }), isNew || mayAcquire(connection.target.account) {
+        if let waiter = queue.waiters.first(where: { $0.account ?? target.account == connection.target.account }),
+            isNew || mayAcquire(connection.target.account)
+        {
             // An earlier login request needs this slot for a connection of its own.
             guard pendingLogins.first.map({ $0.ticket.number > waiter.ticket.number }) ?? true || budget.availableCount > 1 else {
                 close(connection)
@@ -193,8 +191,9 @@ package final class ConnectionPool {
         }
     }
 
-    /// Closes a connection that cannot be reused and frees its slot.
+    /// Closes a connection that cannot be reused, and frees its slot if it still has one.
     package func discard(_ connection: MariaDBConnection) {
+        guard connection.pool != nil else { return connection.close() }
         markNotInUse(connection)
         close(connection)
         openForWaiters()
@@ -207,30 +206,10 @@ package final class ConnectionPool {
         openForWaiters()
     }
 
-    /// Resets the idle connections on which an ended session may have left state, so that leftovers such as a function's lock are released now.
-    package func resetIdleConnections(leftBy session: UInt64) {
-        for connection in idleConnections.extractAll(where: { connection, _ in
-            connection.residue.needsReset && connection.residue.lastSessionID == session
-        }) {
-            connection.onLostWhileIdle = nil
-            connection.residue.isReserved = false
-            use(connection)
-            connection.resetSession { [weak self] result in
-                if case .success = result { self?.release(connection) } else { self?.discard(connection) }
-            }
-        }
-        idleConnections.clearReservations(by: session)
-    }
-
-    private func removeIdle(_ account: DatabaseAccount, _ database: [UInt8]?, _ preferred: UInt?) -> MariaDBConnection? {
-        let connection = idleConnections.extractBestMatch(account, database, preferred, sparing: budget.hasFreeSlot)
+    private func removeIdle(_ account: DatabaseAccount) -> MariaDBConnection? {
+        let connection = idleConnections.extractNewest(of: account)
         connection?.onLostWhileIdle = nil
         return connection
-    }
-
-    /// A connection cannot leave its default database, so a caller without a database needs a connection without one.
-    private func matches(_ connection: MariaDBConnection, _ waiter: PoolWaiter, _ target: DatabaseTarget) -> Bool {
-        (waiter.account ?? target.account) == connection.target.account && (waiter.database != nil || connection.session.database == nil)
     }
 
     private func assign(_ connection: MariaDBConnection, to waiter: PoolWaiter) {
@@ -268,16 +247,31 @@ package final class ConnectionPool {
     }
     private func mayAcquire(_ account: DatabaseAccount) -> Bool { budget.mayAcquire(slotRequest(account), poolIndex) }
 
-    func use(_ connection: MariaDBConnection) { budget.adjustInUseCount(poolIndex, connection.target.account.withoutLoginOptions, 1) }
-    func markNotInUse(_ connection: MariaDBConnection) { budget.adjustInUseCount(poolIndex, connection.target.account.withoutLoginOptions, -1) }
+    func use(_ connection: MariaDBConnection) {
+        connection.pool = self
+        budget.adjustInUseCount(poolIndex, connection.target.account.withoutLoginOptions, 1)
+    }
+
+    private func markNotInUse(_ connection: MariaDBConnection) {
+        connection.pool = nil
+        budget.adjustInUseCount(poolIndex, connection.target.account.withoutLoginOptions, -1)
+    }
+
+    /// - Parameter generation: the privilege generation from before the login.
+    func loginSucceeded(on connection: MariaDBConnection, generation: UInt64) {
+        connection.login.privilegeGeneration = generation
+        connection.login.watchedAccount = connection.login.currentUser.map(sharedPrivilegeGeneration.watch)
+        reconnectBackoff.recordSuccess()
+    }
 
     // MARK: Opening
 
     /// Called when a slot has become free, or when another loop's callers need the slot of an idle connection.
     private func wakeUp() {
         budget.clearPendingWakeUp(poolIndex)
-        if budget.isAnyPoolWaiting(except: poolIndex) { if let oldest = idleConnections.extractOldest() { close(oldest) } else { onSlotShortage?() } }
+        if budget.isAnyPoolWaiting(except: poolIndex), let oldest = idleConnections.extractOldest() { close(oldest) }
         openForWaiters()
+        if budget.hasWaitingPools { onSlotShortage?() }
     }
 
     func openForWaiters() {
@@ -309,7 +303,7 @@ package final class ConnectionPool {
             } else if let waiter {
                 let account = waiter.account ?? target.account
                 // A matching connection may have been left idle for another loop that no longer needs its slot.
-                if let connection = removeIdle(account, waiter.database, nil) {
+                if let connection = removeIdle(account) {
                     assign(connection, to: waiter)
                 } else {
                     guard acquireSlotEvictingIdle() else { return [slotRequest(account)] }
@@ -351,8 +345,7 @@ package final class ConnectionPool {
         if case .failure = result { budget.releaseSlot() }
         switch result {
         case .success(let connection):
-            connection.login.privilegeGeneration = age
-            reconnectBackoff.recordSuccess()
+            loginSucceeded(on: connection, generation: age)
             use(connection)
             addToPool(connection, isNew: true)
         case .failure(let error) where error.isUnreachable: retryLater(error)

@@ -13,7 +13,7 @@ package final class PoolBudget: Sendable {
         var notifiedPools: Set<Int> = []
         var crowdedUsers: [Int: Set<String>] = [:]
         var waiterCount = 0
-        var laneCount = 0
+        var resettingCount: Int = 0
         var overflowSlotsInUse = 0
 
         /// Marks the matching pools as notified and returns their callbacks, which must be called after the lock is released.
@@ -47,8 +47,8 @@ package final class PoolBudget: Sendable {
     }
 
     /// The number of connections that callers hold or that are being opened for them.
-    package var inUseCount: Int { state.withLock(\.allocator.inUseCount) }
-    package var idleCount: Int { state.withLock { $0.allocator.occupiedSlotCount - $0.allocator.inUseCount } }
+    package var inUseCount: Int { state.withLock { $0.allocator.inUseCount - $0.resettingCount } }
+    package var idleCount: Int { state.withLock { $0.allocator.occupiedSlotCount - $0.allocator.inUseCount + $0.resettingCount } }
     package var waiterCount: Int { state.withLock(\.waiterCount) }
 
     private func updateAndNotify(_ body: (inout State) -> [LoopCallback]) { for look in state.withLock({ body(&$0) }) { look.call() } }
@@ -72,6 +72,7 @@ package final class PoolBudget: Sendable {
 
     func takeCrowdedUsers(_ pool: Int) -> Set<String> { state.withLock { $0.crowdedUsers.removeValue(forKey: pool) ?? [] } }
 
+    func adjustResettingCount(_ change: Int) { state.withLock { $0.resettingCount += change } }
     func adjustWaiterCount(_ change: Int) { state.withLock { $0.waiterCount += change } }
 
     /// Clears the pool's pending wake-up, so that any later change notifies it again.
@@ -82,7 +83,7 @@ package final class PoolBudget: Sendable {
     /// Acquires a slot for one more connection. Returns false if none is free.
     func acquireSlot() -> Bool { state.withLock { $0.allocator.acquireSlot() } }
 
-    var hasFreeSlot: Bool { state.withLock { $0.allocator.occupiedSlotCount < $0.allocator.connectionsMax } }
+    var hasWaitingPools: Bool { state.withLock { $0.allocator.waitingPoolCount > 0 } }
 
     func releaseSlot() {
         updateAndNotify {
@@ -105,9 +106,10 @@ package final class PoolBudget: Sendable {
                 isThere = true
                 return []
             }
+            let beginsToWait: Bool = !wants.isEmpty && !state.allocator.hasPendingRequests(pool)
             state.allocator.recordRequests(wants, of: pool, nowMs: nowMs)
-            // Wake the other pools if an idle connection must be closed, or if they were queued behind this pool.
-            if state.allocator.isAnyPoolWaiting(except: nil) { return state.notify { $0 != pool } }
+            // Wake the other pools if they may have to give up a connection, or if they were queued behind this pool.
+            if beginsToWait || state.allocator.isAnyPoolWaiting(except: nil) { return state.notify { $0 != pool } }
             let places = state.allocator
             return hasFreeSlot ? state.notify { $0 != pool && places.isNext($0, nowMs: nowMs) } : []
         }
@@ -145,13 +147,6 @@ package final class PoolBudget: Sendable {
 
     func connectionsHeld(of account: DatabaseAccount) -> Int { state.withLock { $0.allocator.shares[account] } }
 
-    // MARK: Lanes
-
-    /// Lanes may use at most a quarter of the slots.
-    var hasRoomForLane: Bool { state.withLock { $0.laneCount < $0.allocator.connectionsMax / 4 } }
-    package var laneCount: Int { state.withLock(\.laneCount) }
-    func adjustLaneCount(_ change: Int) { state.withLock { $0.laneCount += change } }
-
     // MARK: Overflow slots
 
     /// Acquires an overflow slot beyond the pool limit. Returns false if none is free.
@@ -164,14 +159,4 @@ package final class PoolBudget: Sendable {
     }
 
     package func releaseOverflowSlot() { state.withLock { $0.overflowSlotsInUse -= 1 } }
-}
-
-/// Counts privilege changes. No loop reuses a connection that was opened before the latest change.
-package final class PrivilegeGeneration: Sendable {
-    private let counter = Atomic<UInt64>(0)
-
-    package init() {}
-
-    package var value: UInt64 { counter.load(ordering: .acquiring) }
-    package func increment() { counter.wrappingAdd(1, ordering: .releasing) }
 }

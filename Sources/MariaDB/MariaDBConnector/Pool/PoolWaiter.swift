@@ -30,7 +30,6 @@ struct PoolWaiter {
     let ticket: PoolTicket
     /// Nil for the target's default account.
     let account: DatabaseAccount?
-    let database: [UInt8]?
     let timer: TimerID
     let done: (Result<MariaDBConnection, PoolError>) -> Void
 }

@@ -337,7 +337,7 @@ import SessionRuntime
         hasServedClients = true
     }
 
-    /// Makes new pooled connections use the current settings. Connections that are pinned to a session stay as they are.
+    /// Makes new pooled connections use the current settings. Sessions keep theirs.
     func renewClientConnections() { if isServing { node.clientAccess.openDatabase() } }
 }
 

@@ -41,11 +41,13 @@ package enum ForwardedRequest: Equatable, Sendable {
     case kill
     /// Another statement of the client's request follows the next one, so the session keeps its database connection. This has no reply.
     case moreStatements
+    /// The client has sent COM_RESET_CONNECTION. The session keeps its login, options and database.
+    case reset
 
     enum Kind: UInt8 {
         case preparation = 1, execution, fetch, closeCursor, fieldList, loginOptions, login, filePart, interruption, commitID, identity, runOptions
         case query, transactionID, consistency, outcome, relayedLogin, authResponse, database, checkNames, endSession, beginSession
-        case keepAlive, kill, moreStatements
+        case keepAlive, kill, moreStatements, reset
     }
 
     /// Whether a frame that begins with this byte is a statement, which may be answered with an error instead of being read.
@@ -81,6 +83,7 @@ package enum ForwardedRequest: Equatable, Sendable {
         case .keepAlive: .keepAlive
         case .kill: .kill
         case .moreStatements: .moreStatements
+        case .reset: .reset
         case .database: .database([UInt8](reader.unreadBytes))
         case .checkNames: .checkNames(Set(reader.unreadBytes.split(separator: 0).map { String(decoding: $0, as: UTF8.self) }))
         case .commitID: TransactionID(reader.remainingText).map { .commitID($0) }
@@ -164,6 +167,7 @@ package enum ForwardedRequest: Equatable, Sendable {
         case .keepAlive: begin(.keepAlive)
         case .kill: begin(.kill)
         case .moreStatements: begin(.moreStatements)
+        case .reset: begin(.reset)
         }
     }
 

@@ -361,6 +361,7 @@ package struct ForwardingMachine {
             return abandonConnection(reason: "the snapshot cannot move")
         }
         replayProgress.recordSuccess(step)
+        if case .reset = step { return finishExchange(.succeeded()) }
         return sendNextStep()
     }
 
@@ -390,7 +391,7 @@ package struct ForwardingMachine {
         let isRetryable =
             error.code == .node(.notMaster) || error.code == .node(.connectionLost) && unrecordedLostPins.subtracting(.autocommitOff).isEmpty
         switch isRetryable ? .greeting : step {
-        case .greeting, .identity, .options, .autocommitOff, .consistency, .transactionID, .statement, .closeCursor:
+        case .greeting, .identity, .options, .autocommitOff, .consistency, .transactionID, .statement, .closeCursor, .reset:
             return abandonConnection(reason: "the master answered \(error.codeAndMessage)")
         case .login:
             resetConnectionState()
@@ -511,6 +512,20 @@ package struct ForwardingMachine {
         session.isAutocommitOff = false
         session.isLossUnreported = false
         session.settings.removeAll()
+    }
+
+    /// Whether the session has a connection to a master that knows the step `reset`.
+    package var canResetOnMaster: Bool { connectionPhase == .open && masterLevel >= .splitRequests }
+
+    /// Returns a new machine that has this one's connection. Call this when the step `reset` has succeeded.
+    func afterReset() -> ForwardingMachine {
+        var new: ForwardingMachine = ForwardingMachine()
+        new.connectionPhase = connectionPhase
+        new.replayProgress = replayProgress
+        new.masterLevel = masterLevel
+        new.masterTerm = masterTerm
+        new.sendsIDWithCommit = sendsIDWithCommit
+        return new
     }
 
     /// Drops the connection and all state but the settings and the last write position.

@@ -22,6 +22,7 @@ package enum ForwardingStep {
     case beginSnapshot(Position)
     case statement(Statement)
     case closeCursor(UInt32)
+    case reset
     /// The `.outcome` command. `isForClient` is false if the node asks for its own use, and the client then does not see the reply.
     case outcome(TransactionID, isForClient: Bool)
     /// Asks whether one of these identifiers leads to a non-transactional table.
@@ -40,7 +41,7 @@ package enum ForwardingStep {
         switch self {
         case .login, .identity, .options, .autocommitOff, .consistency: true
         case .database(let bytes), .setting(let bytes, _): bytes.count <= Self.sentAheadBytesMax
-        case .greeting, .transactionID, .commitID, .beginSnapshot, .statement, .closeCursor, .outcome, .checkNames: false
+        case .greeting, .transactionID, .commitID, .beginSnapshot, .statement, .closeCursor, .reset, .outcome, .checkNames: false
         }
     }
 
@@ -50,7 +51,7 @@ package enum ForwardingStep {
         case .statement, .closeCursor: true
         case .outcome(_, let isForClient): isForClient
         case .greeting, .login, .identity, .options, .database, .setting, .autocommitOff, .consistency, .transactionID, .commitID, .beginSnapshot,
-            .checkNames:
+            .checkNames, .reset:
             false
         }
     }
@@ -60,7 +61,7 @@ package enum ForwardingStep {
         switch self {
         case .transactionID, .commitID, .beginSnapshot: true
         case .greeting, .login, .identity, .options, .database, .setting, .autocommitOff, .consistency, .statement, .closeCursor, .outcome,
-            .checkNames:
+            .checkNames, .reset:
             isReplyRelayed
         }
     }
@@ -108,6 +109,7 @@ struct ReplayProgress {
         case .database(let name): database = name
         case .setting(_, let version): settingsVersion = version
         case .consistency(let level): isLinearizable = level == .linearizable
+        case .reset: (settingsVersion, isLinearizable, isAutocommitOff) = (0, false, false)
         case .login, .identity, .transactionID, .commitID, .beginSnapshot, .statement, .closeCursor, .outcome, .checkNames: break
         }
     }

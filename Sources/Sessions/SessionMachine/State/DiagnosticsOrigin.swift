@@ -9,26 +9,42 @@ struct DiagnosticsOrigin {
         case nowhere
     }
 
-    /// `ROW_COUNT()` and the warnings belong to the last statement.
+    /// `ROW_COUNT()` belongs to the last statement.
     private var lastStatement: Place?
     /// `FOUND_ROWS()` belongs to the last query.
     private var lastQuery: Place?
+    /// Warnings and errors last until a statement uses a table. This is nil if there are certainly none.
+    private(set) var conditions: Place?
+    /// Whether only the node's copy has the conditions.
+    var areConditionsCopied: Bool = false
     /// Whether the node has read a table behind the current statement, in its connection.
     var isOverwritten: Bool = false
 
-    mutating func statementRan(at place: Place, setsFoundRows: Bool) {
-        guard !isOverwritten else { return (lastStatement, lastQuery, isOverwritten) = (.nowhere, .nowhere, false) }
+    /// - Parameter usedTable: is false if the text does not show that.
+    mutating func statementRan(at place: Place, setsFoundRows: Bool, hadConditions: Bool, usedTable: @autoclosure () -> Bool) {
+        let place: Place = isOverwritten ? .nowhere : place
         lastStatement = place
-        if setsFoundRows { lastQuery = place }
+        if setsFoundRows || isOverwritten { lastQuery = place }
+        isOverwritten = false
+        guard !hadConditions else { return (conditions, areConditionsCopied) = (place, false) }
+        if conditions != nil, usedTable() { (conditions, areConditionsCopied) = (nil, false) }
+    }
+
+    /// The node has read the counts from one connection, and will give them to the next.
+    mutating func countsMoved(from old: Place, to new: Place, withFoundRows: Bool) {
+        if lastStatement == old { lastStatement = new }
+        if lastQuery == old, withFoundRows { lastQuery = new }
+        if conditions == old, areConditionsCopied { conditions = new }
     }
 
     mutating func queryMayHaveRun(at place: Place) { lastQuery = lastQuery ?? place == place ? place : .nowhere }
 
     /// - Parameters:
     ///   - place: the connection that would answer.
-    ///   - hadConditions: whether the last reply was an error or had warnings. If it had none, every connection gives the same answer.
+    ///   - hadConditions: whether the last reply was an error or had warnings. Without conditions, every connection gives the same answer.
     func missingCounts(at place: Place, hadConditions: Bool) -> EarlierCounts {
         let missing: EarlierCounts = lastQuery ?? place == place ? [] : .foundRows
-        return lastStatement ?? place == place ? missing : missing.union(hadConditions ? [.rowCount, .conditions] : .rowCount)
+        guard lastStatement ?? place != place else { return conditions ?? place == place ? missing : missing.union(.conditions) }
+        return missing.union(hadConditions || conditions != nil ? [.rowCount, .conditions] : .rowCount)
     }
 }

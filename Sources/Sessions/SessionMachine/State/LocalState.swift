@@ -67,6 +67,8 @@ package struct LocalState {
     package internal(set) var lastGTID: GTID?
     /// The `ROW_COUNT()` of the last statement, if a query of the node's own has overwritten it in the connection.
     package internal(set) var savedRowCount: Int64?
+    /// The `FOUND_ROWS()` that the session's next connection must be given.
+    package internal(set) var savedFoundRows: UInt64 = 0
     package var sequenceValues: SequenceValues = SequenceValues()
     /// The number of times that the session has lost or given up its connection, or the diagnostics in it.
     private(set) var diagnosticsLossCount: Int = 0
@@ -114,6 +116,7 @@ package struct LocalState {
         if kind.endsTransaction || kind.mayCommitTransaction { connection.hasEarlySavepoint = false }
         if kind.transactionVerb == .savepoint { connection.hasEarlySavepoint = true }
         if kind.transactionVerb == .setCharacteristics, !facts.contains(.setsNextTransaction) { connection.pins.insert(.variables) }
+        if facts.contains(.callsRoutine) || kind.classes.contains(.opaque) { preparedStatements.routineWasCalled() }
         guard !facts.isEmpty else { return }
 
         if facts.contains(.setsUserVariable) { hasSetUserVariables = true }
@@ -122,19 +125,17 @@ package struct LocalState {
         for (fact, pin) in Self.pinsRemovedByFact where facts.contains(fact) { connection.pins.remove(pin) }
     }
 
-    /// Call after `recordExecution`. Returns whether the statement may have left state in the connection that does not pin the session.
+    /// Call after `recordExecution`.
     ///
     /// - Parameter changedSession: whether the server reported a change of session state.
-    package mutating func recordSuccess(_ kind: Classification, changedSession: Bool, identifiers: () -> Set<String>? = { nil }) -> Bool {
+    package mutating func recordSuccess(_ kind: Classification, changedSession: Bool, identifiers: () -> Set<String>? = { nil }) {
         // A read or write changes the session only through a routine, or through SET STATEMENT, which restores its variables.
         let isHiddenChange =
             changedSession && kind.classes.isSubset(of: Self.readAndWriteClasses) && kind.sessionFacts.isDisjoint(with: Self.factsChangingSession)
-        let restoresItself = kind.sessionFacts.contains(.setsForStatement)
-        if isHiddenChange, !restoresItself { connection.pins.insert(.assignedVariables) }
+        if isHiddenChange, !kind.sessionFacts.contains(.setsForStatement) { connection.pins.insert(.assignedVariables) }
         if changedSession, kind.mayChangeData { recordRoutineSource(kind, identifiers) }
         preparedStatements.recordPreparations(kind)
         if kind.sessionFacts.contains(.deallocatesStatement), preparedStatements.isEmpty { connection.pins.remove(.preparedStatements) }
-        return isHiddenChange && restoresItself
     }
 
     private mutating func recordRoutineSource(_ kind: Classification, _ identifiers: () -> Set<String>?) {
@@ -180,7 +181,13 @@ package struct LocalState {
     package mutating func takeSavedRowCount() -> Int64? { savedRowCount.take() }
 
     package mutating func routineSetVariables() { connection.pins.insert(.variables) }
-    package mutating func functionAssignedVariables() { connection.pins.insert(.assignedVariables) }
+    package mutating func takeSavedFoundRows() -> UInt64 { exchange(&savedFoundRows, with: 0) }
+
+    /// The statement has reached a function, a trigger or a view that may leave a user variable, a lock or a temporary table.
+    package mutating func recordHiddenState(_ kind: Classification, identifiers: () -> Set<String>?) {
+        connection.pins.insert(.assignedVariables)
+        recordRoutineSource(kind, identifiers)
+    }
 
     /// Removes the pin that `recordExecution` added for a routine.
     package mutating func routineLeftNoState() {

@@ -1,4 +1,4 @@
-/// The kinds of state that a session keeps in a database connection. While it has any, the session is pinned to that connection.
+/// The kinds of state that a session keeps in a database connection. Only settings can be given to another connection as they are.
 ///
 /// The raw values are part of the forwarding protocol.
 @usableFromInline package struct PinReasons: OptionSet, Hashable, Sendable {
@@ -9,7 +9,7 @@
     package static let autocommitOff = PinReasons(rawValue: 2)
     /// Variables and the character set, changed with SET.
     package static let variables = PinReasons(rawValue: 4)
-    /// User variables that a query or a routine assigned.
+    /// User variables that a query has assigned, or any state that a routine, a trigger or a view may have left.
     package static let assignedVariables = PinReasons(rawValue: 8)
     package static let temporaryTables = PinReasons(rawValue: 16)
     /// Statements prepared with PREPARE.

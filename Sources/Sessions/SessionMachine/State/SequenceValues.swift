@@ -1,6 +1,6 @@
 /// The whereabouts of a session's `LASTVAL()` values. They exist only in the database connection that drew them, and cannot be copied.
 ///
-/// Any write may draw a value through a default or a trigger, so this type overestimates.
+/// A statement that reaches a sequence need not draw a value, so this type overestimates.
 package struct SequenceValues {
     package enum Place: Equatable {
         case connection(id: UInt, resetCount: UInt)

@@ -35,6 +35,7 @@ struct SessionSettings: Equatable {
     var statements: [[UInt8]] { statements(after: 0).map(\.sql) }
     var hasRoom: Bool { entries.count < Self.countMax }
     var setsTimestamp: Bool { entries.contains { $0.setting.variables.contains("timestamp") || $0.setting.variables.isEmpty } }
+    var role: SessionSetting? { entries.last { $0.setting.variables == ["role"] }?.setting }
     var isReadOnly: Bool { entries.contains { $0.setting == .readOnly } }
 
     /// Whether the client has asked for REPEATABLE READ, as dump programs do before they begin their snapshot.

@@ -107,15 +107,26 @@ package struct SessionState {
     }
 
     /// Drops all state. The caller closes the connections.
-    package mutating func reset(keepsLogin: Bool, _ node: NodeConditions) {
+    ///
+    /// - Parameter isResetOnMaster: whether the connection to the master stays open, because the master has reset its side.
+    package mutating func reset(keepsLogin: Bool, isResetOnMaster: Bool = false, _ node: NodeConditions) {
         local.reset(keepsLogin: keepsLogin)
-        forwarding = ForwardingMachine()
+        forwarding = isResetOnMaster ? forwarding.afterReset() : ForwardingMachine()
         diagnostics = DiagnosticsOrigin()
         transactionIDs = TransactionIDs()
         stateLoss = nil
         lastRanOnMaster = false
         loginOptions.sqlMode = nil
         sessionBegan(loginOptions, isDriver: isDriverClient, node)
+    }
+
+    /// The client's last SET ROLE, which outlasts a driver's reset.
+    package var roleSetting: SessionSetting? { isForwarded ? nil : forwarding.session.settings.role }
+
+    /// Call this after a reset. Without a connection, the caller applies `ConnectionAdjustment.suspendLocalConnection`.
+    package mutating func restore(role: SessionSetting, hasConnection: Bool) {
+        forwarding.record([role])
+        if hasConnection { local.routineSetVariables() } else { suspendConnection(autocommitOff: false, hadConnection: false) }
     }
 
     package var inTransaction: Bool { local.inTransaction || forwarding.session.pins.contains(.transaction) }
@@ -201,7 +212,7 @@ package struct SessionState {
         return verdict.suggestsSyntaxError || form.isPreparation || !allowsMultipleStatements || !sql.dropLast().contains(UInt8(ascii: ";"))
     }
 
-    /// Gives a driver's session the server's default `autocommit=0`, although pooled connections have autocommit on.
+    /// Gives a driver's session the server's default `autocommit=0`, although new connections have autocommit on.
     ///
     /// Autocommit is switched off only before the first statement that it could affect. A login on a slave therefore needs no master, and a
     /// driver that begins with `SET autocommit=1` keeps reading locally.
@@ -219,10 +230,10 @@ package struct SessionState {
         case (.slave, _):
             forwarding.autocommitChanged(isOff: true)
             return []
-        case (.master, .unpinned):
+        case (.master, .unpinned) where !context.connection.exists:
             local.recordSuspension(replaying: forwarding.session.settings.statements + [Statement.autocommitOffSQL], hadConnection: false)
             return [.suspendLocalConnection]
-        case (.master, .pinned), (.master, .pinnedButClosed):
+        case (.master, _):
             local.autocommitSwitchedOff()
             return [.switchAutocommitOff]
         }
@@ -241,11 +252,15 @@ package struct SessionState {
     }
 
     /// Records that a database has run the statement, whether or not it succeeded.
-    package mutating func recordDiagnostics(of statement: Statement, hasResultSet: Bool) {
+    package mutating func recordDiagnostics(of statement: Statement, hasResultSet: Bool, hadConditions: Bool) {
         guard statement.form.executesStatement else { return }
         // Only a result set shows that a program has run a query.
         let isCertain: Bool = hasResultSet || !statement.classification.mayRunProgram
-        diagnostics.statementRan(at: diagnosticsPlace, setsFoundRows: statement.setsFoundRows && isCertain)
+        // The reply to a statement that lists the conditions repeats their number.
+        let hasNewConditions: Bool = hadConditions && !statement.readsOnlyWarnings
+        diagnostics.statementRan(
+            at: diagnosticsPlace, setsFoundRows: statement.setsFoundRows && isCertain, hadConditions: hasNewConditions,
+            usedTable: statement.usesTable)
         if statement.setsFoundRows, !isCertain { diagnostics.queryMayHaveRun(at: diagnosticsPlace) }
     }
 
@@ -253,7 +268,16 @@ package struct SessionState {
     package mutating func diagnosticsOverwritten() { diagnostics.isOverwritten = true }
 
     /// A local preparation or syntax check that fails leaves its error in the connection, as a statement does.
-    package mutating func localPreparationFailed() { if !lastRanOnMaster { diagnostics.statementRan(at: diagnosticsPlace, setsFoundRows: false) } }
+    package mutating func localPreparationFailed() {
+        guard !lastRanOnMaster else { return }
+        diagnostics.statementRan(at: diagnosticsPlace, setsFoundRows: false, hadConditions: true, usedTable: false)
+        local.savedRowCount = nil
+    }
+
+    /// Whether the session has warnings or errors in its local connection, or in the node's copy of that connection's.
+    package var hasLocalConditions: Bool { diagnostics.conditions == .local(local.diagnosticsLossCount) }
+    package var hasCopiedConditions: Bool { diagnostics.areConditionsCopied && hasLocalConditions }
+    package mutating func conditionsCopied(_ isCopied: Bool = true) { diagnostics.areConditionsCopied = isCopied }
 
     /// Whether the statement reads counts or warnings that were lost with a connection.
     func lacksDiagnostics(for statement: Statement, _ context: SessionContext) -> Bool {
@@ -282,6 +306,22 @@ package struct SessionState {
     /// Whether the pinned connection can go to another session, because its settings can be replayed.
     package func canSuspend(_ connection: LocalConnection) -> Bool {
         connection.status != .unpinned && local.isPinnedOnlyBySettings && !connection.holdsServerLocks && stateLoss == nil
+    }
+
+    /// Whether all state in the local connection can move to another, once the node has read its counts and user variables.
+    package func canPark(role: Role) -> Bool {
+        guard stateLoss == nil, local.hasIntactTransactionID else { return false }
+        return local.pins.isEmpty || local.isPinnedOnlyBySettings || role == .master && needsVariablesCarried && !local.pins.contains(.lastValues)
+    }
+
+    /// Gives up the connection. The next one receives the settings and the counts.
+    ///
+    /// - Parameter foundRows: nil if the count is too large to restore.
+    package mutating func park(foundRows: UInt64?) {
+        let old: DiagnosticsOrigin.Place = .local(local.diagnosticsLossCount)
+        suspendConnection()
+        local.savedFoundRows = foundRows ?? 0
+        diagnostics.countsMoved(from: old, to: .local(local.diagnosticsLossCount), withFoundRows: foundRows != nil)
     }
 
     /// Gives up the pinned connection. The caller must apply `ConnectionAdjustment.suspendLocalConnection`.
@@ -489,13 +529,12 @@ package struct SessionState {
         local.savedRowCount = nil
     }
 
-    /// Records the success of such a statement, which ran in the connection at `place`.
-    package mutating func plainStatementSucceeded(_ statement: Statement, gtid: GTID?, hasResultSet: Bool, at place: SequenceValues.Place) {
+    /// Records the success of such a statement, which has had no warnings.
+    package mutating func plainStatementSucceeded(_ statement: Statement, gtid: GTID?, hasResultSet: Bool) {
         if let gtid { local.committed(gtid) }
-        if statement.classification.mayAdvanceSequence { local.sequenceValues.recordPossibleDraw(at: place) }
         local.recordExecution(statement.classification)
         local.recordProgress(statement.classification, hasGTID: gtid != nil, hasResultSet: hasResultSet)
-        recordDiagnostics(of: statement, hasResultSet: hasResultSet)
+        recordDiagnostics(of: statement, hasResultSet: hasResultSet, hadConditions: false)
     }
 
     /// Records the settings that a local statement made, so that the session can continue on another connection or node.
@@ -611,7 +650,9 @@ package struct SessionState {
         if let id = result.announcedLastInsertID ?? (result.insertID == 0 ? nil : result.insertID) { local.lastInsertID = id }
         // The warnings went with the master. The row count is here, where a session of the master port runs nothing.
         let isReadable: Bool = result.warningCount == 0 && (role == .master || !isBoundToMaster)
-        diagnostics.statementRan(at: isReadable ? .local(local.diagnosticsLossCount) : .nowhere, setsFoundRows: false)
+        diagnostics.statementRan(
+            at: isReadable ? .local(local.diagnosticsLossCount) : .nowhere, setsFoundRows: false, hadConditions: result.warningCount > 0,
+            usedTable: true)
         lastRanOnMaster = false
         local.savedRowCount = Int64(clamping: result.affectedRows)
     }

@@ -74,6 +74,7 @@ extension ClientRequest {
         case .database(let name)?: self = .database(name)
         case .checkNames(let names)?: self = .checkNames(names)
         case .commitID(let id)?: self = .commitID(id)
+        case .reset?: self = .resetConnection
         case .closeCursor(let statement)?: self = .closeCursor(statement)
         case .transactionID(let id)?: self = .command(.id(id))
         case .consistency(let level)?: self = .command(.consistency(level))

@@ -1,7 +1,6 @@
 import EventLoop
-import MariaDBConnector
 
-/// Keeps a session's pooled connection between the statements of one request, so that each finds the counts and warnings of those before it.
+/// Keeps a session from being parked between the statements of one request, so that each finds the warnings of those before it.
 final class ConnectionHold {
     /// The node that splits the request may end it early, and does not say so.
     private static let holdMsMax: Int = 1000
@@ -30,7 +29,6 @@ final class ConnectionHold {
         timer = environment.loop.after(milliseconds: Self.holdMsMax) { [self] in
             timer = nil
             isActive = false
-            if environment.pool.hasSlotShortage { environment.pool.onSlotShortage?() }
         }
     }
 }

@@ -58,6 +58,7 @@ final class ConnectionLease {
     /// Kills the statement, unless its commit already waits for the quorum.
     func interrupt() {
         wasInterrupted = true
+        connection.isReusable = false
         let ageMs: Int? = replyStream.map { Int((EventLoop.nowNanoseconds() - $0.beganNs) / 1_000_000) }
         let mayOvertake: Bool = ageMs.map { $0 < Self.killRepeatMs } ?? false
         guard let stream = replyStream else { return sendKill(to: nil, mayOvertake: false) }
@@ -75,8 +76,8 @@ final class ConnectionLease {
         if let replyStream { whenKillIsSafe(replyStream, kill) } else { kill() }
     }
 
-    /// A KILL names the connection, and hits whatever that runs when it arrives. The next request, which may be another session's, therefore
-    /// waits for it. The server ignores a KILL that arrives before it has read the whole statement, so such a KILL is repeated.
+    /// A KILL names the connection, and hits whatever that runs when it arrives. The next request therefore waits for it.
+    /// The server ignores a KILL that arrives before it has read the whole statement, so such a KILL is repeated.
     private func sendKill(to stream: ReplyStream?, mayOvertake: Bool) {
         let isSending: Bool = connection.hasUnsentBytes
         let release: () -> Void = connection.holdRequests(millisecondsMax: Self.killWaitMsMax)
@@ -104,11 +105,6 @@ final class ConnectionLease {
 
     func use(database: [UInt8], done: @escaping (Result<SmallResult, DatabaseError>) -> Void) {
         connection.use(database: database) { [self] in if isActive { done($0) } }
-    }
-
-    /// Clears all session state from the connection.
-    func resetConnection(done: @escaping (Result<SmallResult, DatabaseError>) -> Void) {
-        connection.resetSession { [self] in if isActive { done($0) } }
     }
 
     // MARK: Commits

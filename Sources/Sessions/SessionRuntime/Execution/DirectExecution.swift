@@ -6,6 +6,7 @@ import MariaDBConnector
 import MySQLProtocol
 import NodeCore
 import NodeLogging
+import SchemaCatalog
 import SessionMachine
 import StatementGate
 
@@ -79,11 +80,15 @@ final class DirectExecution: ResultSink {
 
     /// Sends the statement. Returns false, and has then changed nothing, if the statement needs the general path.
     func begin(_ statement: Statement, _ route: StandingDecision.Route, number: UInt64, _ options: RunOptions) -> Bool {
-        guard let connection = driver.localExecutor.readyConnection, mayBegin(statement, route, options) else { return false }
+        guard let connection = driver.localExecutor.readyConnection, let reach = connections.reach(of: statement), reach.isSubset(of: .sequence),
+            mayBegin(statement, route, options)
+        else { return false }
         let commitSQL: [UInt8]? = options.commitID.flatMap { assignCommitID($0, to: statement, on: connection) }
         guard options.commitID == nil || commitSQL != nil else { return false }
         driver.executionWillBegin(statement)
-        connections.useHeldConnection()
+        connections.beginUse()
+        driver.localExecutor.parking.statementWillRun()
+        if !reach.isEmpty, environment.role == .master { scope.localState.sequenceValues.recordPossibleDraw(at: connection.sequencePlace) }
         recordBeginning(on: connection)
         let probe: InsertIDProbe? = connections.makeInsertIDProbe(for: statement)
         run = Run(statement, number: number, options, on: connection, probe: probe)
@@ -91,6 +96,7 @@ final class DirectExecution: ResultSink {
         pendingCommitID = options.commitID
         if commitCheckTimer == nil, statement.classification.mayCommit { scheduleCommitCheck() }
         connections.restoreInsertID(on: connection)
+        if commitSQL == nil { connections.markCopiedConditions(in: connection) } else { connections.copyConditions(of: connection) }
         if let commitSQL { connection.execute(commitSQL, self) } else { connection.execute(statement.sql, as: statement.form, self) }
         probe?.send(on: connection)
         return true
@@ -99,13 +105,13 @@ final class DirectExecution: ResultSink {
     /// Checks the conditions that change too often for a standing decision.
     private func mayBegin(_ statement: Statement, _ route: StandingDecision.Route, _ options: RunOptions) -> Bool {
         let shared: SharedClientState = environment.sharedState
+        guard environment.hasNoCountReaders || !CallersCountCheck.mayMissCounts(options, scope) else { return false }
         if case .localRead(let lastWrite) = route { return max(lastWrite, shared.sessions.acknowledgedPosition) <= shared.appliedPosition.value }
         guard options.pinnedValues == nil, !options.isRepetition, options.outcomeID == nil,
             !options.followsSlaveRead || shared.appliedPosition.releasedPosition <= shared.appliedPosition.value
         else { return false }
         guard statement.classification.isWrite else { return true }
-        if shared.writeGate.isThrottling || shared.insertDelay.isActive(nowMs: EventLoop.nowMs(), inTransaction: false) { return false }
-        return !CallersCountCheck.mayMissCounts(options, scope) || environment.hasNoCountReaders
+        return !shared.writeGate.isThrottling && !shared.insertDelay.isActive(nowMs: EventLoop.nowMs(), inTransaction: false)
     }
 
     /// Returns one request that stores the ID and commits. The server does not run the COMMIT if the INSERT fails.
@@ -206,7 +212,7 @@ final class DirectExecution: ResultSink {
         if end.position == nil, scope.state.isForwarded, !(run.statement.classification.isWrite && run.connection.inTransaction) {
             end.position = environment.appliedPosition.releasedPosition
         }
-        connections.pinOrRelease(run.connection, retainingDiagnostics: connections.mayRetainForDirectPath)
+        connections.recordStatus(of: run.connection)
         replies.ended(end)
         driver.directExecutionSucceeded()
     }
@@ -233,7 +239,6 @@ final class DirectExecution: ResultSink {
 
     private func recordSuccess(of statement: Statement, on connection: MariaDBConnection, gtid: GTID?) {
         if connection.transaction != nil { environment.outcomes.transactionEnded(on: connection, gtid) }
-        if !statement.classification.isPlainRead { connection.residue.insertIDMayHaveChanged() }
-        scope.state.plainStatementSucceeded(statement, gtid: gtid, hasResultSet: isInResultSet, at: connection.sequencePlace)
+        scope.state.plainStatementSucceeded(statement, gtid: gtid, hasResultSet: isInResultSet)
     }
 }

@@ -1,4 +1,3 @@
-import Authentication
 import ClusterModel
 import MariaDBConnector
 import MySQLProtocol
@@ -25,7 +24,7 @@ final class InsertIDProbe: ResultSink {
         scope.localState.saveRowCount(affectedRows.map { Int64(clamping: $0) } ?? -1)
         guard let value else { return false }
         scope.localState.insertIDReported(value)
-        connection.residue.insertIDReported(value, to: scope.identity.clientNumber)
+        connection.session.insertID = value
         return true
     }
 

@@ -2,6 +2,7 @@ import ClusterModel
 import LocalDatabase
 import MariaDBConnector
 import NodeConfig
+import SchemaCatalog
 import SessionMachine
 import StatementGate
 
@@ -32,8 +33,8 @@ struct LocalStatement {
     var unpinSQL: String?
     /// Whether it is a CALL of a routine that can leave no state without the server reporting it.
     var leavesNoState = false
-    /// Whether it calls a stored function that may assign a user variable.
-    var assignsThroughFunction = false
+    /// Those of `ReachCache.traits` that the statement's functions, triggers and views have. It is nil until the schema has been asked.
+    var reach: SchemaTraits?
 
     init(_ statement: Statement, replies: any ReplySink, done: @escaping (ExecutionOutcome) -> Void) {
         self.statement = statement
@@ -69,7 +70,7 @@ struct LocalStatement {
 extension ReplyError {
     static let diagnosticsGone = ReplyError(
         .diagnosticsGone,
-        "the last statement's warnings and counts are gone: its database connection was reused; run both statements in one transaction")
+        "the last statement's warnings and counts are gone: it has another database connection now; run both statements in one transaction")
 
     static func notRepeated(_ reason: String) -> ReplyError {
         ReplyError(.connectionLost, "the master was lost, and this was not run again because \(reason): check whether it took effect")

@@ -8,7 +8,7 @@ import StatementGate
 /// Runs the administration statements of a session that has no account of its own.
 ///
 /// The shared client account has no privileges over the server or its accounts. A statement that only administers them runs under one of the
-/// node's accounts on a cleared connection, while the session's own connection is set aside.
+/// node's accounts on another connection, while the session's own connection is set aside.
 final class PrivilegedConnections {
     private struct ParkedConnection {
         let connection: MariaDBConnection
@@ -27,8 +27,12 @@ final class PrivilegedConnections {
     private var parkedOwnConnection: ParkedConnection?
     /// A privileged connection that holds locks for the session, such as FLUSH TABLES WITH READ LOCK.
     private var lockHoldingConnection: ParkedConnection?
-    /// Whether the last statement ran on a privileged connection, which then has its diagnostics.
-    private var ranLastStatement = false
+    /// Whether the last statement ran on a privileged connection, and left warnings or an error there.
+    private var hasLastConditions = false
+    /// That connection, until the next statement, or until another session needs it.
+    private var conditionsConnection: MariaDBConnection? {
+        didSet { environment.sharedState.adjustCount(retainedConnections: (conditionsConnection == nil ? 0 : 1) - (oldValue == nil ? 0 : 1)) }
+    }
 
     init(_ scope: SessionScope, _ connections: SessionConnection, _ executor: LocalExecutor) {
         self.scope = scope
@@ -38,20 +42,24 @@ final class PrivilegedConnections {
 
     private var environment: SessionEnvironment { scope.environment }
     var holdsLocks: Bool { lockHoldingConnection != nil }
+    var isInUse: Bool { holdsLocks || hasLastConditions }
+
+    func releaseConditions() { if let connection = conditionsConnection.take() { environment.privilegedPool.release(connection) } }
 
     /// Runs or refuses the statement. Returns false if it belongs on the session's own connection.
     func handleIfPrivileged(_ statement: LocalStatement) -> Bool {
         let kind = statement.classification
-        if kind.sessionFacts.contains(.readsDiagnostics), ranLastStatement {
-            let lease = statement.statement.readsOnlyWarnings ? connections.leaseDiagnosticsConnection(for: statement.statement) : nil
-            if let lease {
-                executor.prepareConnectionAndRun(lease, for: parkOwnConnection(for: statement))
+        if kind.sessionFacts.contains(.readsDiagnostics), hasLastConditions {
+            if statement.statement.readsOnlyWarnings || statement.statement.readsOnlyDiagnosticCount, let other = conditionsConnection.take() {
+                let parked: LocalStatement = parkOwnConnection(for: statement)
+                executor.prepareConnectionAndRun(connections.beginLease(on: other), for: parked)
             } else {
                 statement.refuse(.diagnosticsGone)
             }
             return true
         }
-        ranLastStatement = false
+        hasLastConditions = false
+        releaseConditions()
         if let lockHoldingConnection {
             if kind.adminScope == .server || kind.sessionFacts.contains(.unlocksTables) {
                 run(statement, on: lockHoldingConnection)
@@ -65,7 +73,7 @@ final class PrivilegedConnections {
         guard let account = kind.adminScope.flatMap({ environment.database?.account(for: $0, isOperator: scope.isOperator) }) else {
             return false
         }
-        guard kind.sessionFacts.contains(.implicitlyCommits), let pinned = connections.pinnedConnection else {
+        guard kind.sessionFacts.contains(.implicitlyCommits), let pinned = connections.owned else {
             run(statement, as: account)
             return true
         }
@@ -80,7 +88,8 @@ final class PrivilegedConnections {
     }
 
     func close() {
-        for parked in [parkedOwnConnection.take(), lockHoldingConnection.take()] { if let parked { environment.pool.discard(parked.connection) } }
+        for parked in [parkedOwnConnection.take(), lockHoldingConnection.take()] { parked?.connection.discard() }
+        releaseConditions()
     }
 
     /// Returns MariaDB's error for a statement that would wait for its own session's locks.
@@ -116,7 +125,7 @@ final class PrivilegedConnections {
         lease.mayCommit = true
         if environment.commitsWaitForQuorum { connections.enforceCommitTimeout(of: statement, lease) }
         let proceed: (ReplyError?) -> Void = { [self] error in
-            connections.pinOrReleaseConnection()
+            connections.statementEnded()
             if let error { statement.refuse(error) } else { next() }
         }
         lease.commit { [self] end in
@@ -144,20 +153,13 @@ final class PrivilegedConnections {
 
     private func run(_ original: LocalStatement, as account: DatabaseAccount) {
         let statement = parkOwnConnection(for: original)
-        connections.acquireLease(for: statement, account: account, database: scope.localState.database, preferred: nil) { [self] lease in
-            let fail: (DatabaseError) -> Void = { [self] error in
-                connections.discardUnusedConnection()
+        connections.acquire(from: environment.privilegedPool, account: account) { [self] result in
+            let lease: ConnectionLease
+            do throws(PoolError) { lease = connections.beginLease(on: try result.get()) } catch { return statement.refuse(error.reply) }
+            copySettings(to: lease, for: statement) { [self] error in
+                guard let error else { return executor.prepareConnectionAndRun(lease, for: statement) }
+                connections.endLease()
                 statement.refuse(error.replyBeforeStatement)
-            }
-            // State that another statement left must not affect one with more privileges.
-            lease.resetConnection { [self] result in
-                if case .failure(let error) = result { return fail(error) }
-                copySettings(to: lease, for: statement) { [self] error in
-                    if let error { return fail(error) }
-                    // The connection now holds only this session's state, so it need not be cleared again.
-                    lease.connection.residue.lastSessionID = scope.identity.clientNumber
-                    executor.prepareConnectionAndRun(lease, for: statement)
-                }
             }
         }
     }
@@ -179,14 +181,20 @@ final class PrivilegedConnections {
     /// Sets the session's own connection aside. Returns a copy of the statement that restores that connection when it ends.
     private func parkOwnConnection(for statement: LocalStatement, switchingTo other: ParkedConnection? = nil) -> LocalStatement {
         connections.parkedLexicalMode = connections.lexicalMode
+        // The statement would have replaced the session's warnings, as any use of a table does. The subquery does not run, so `FOUND_ROWS()` stays.
+        if statement.statement.usesTable, scope.state.hasLocalConditions {
+            connections.owned?.query("DO 0 AND (SELECT 1 FROM information_schema.ENGINES LIMIT 1)") { _ in }
+        }
         parkedOwnConnection = swapPinnedConnection(for: other)
         return statement.withCompletionStep { [self] in
             connections.parkedLexicalMode = nil
-            ranLastStatement = true
+            hasLastConditions = scope.replies.hadConditions || statement.classification.sessionFacts.contains(.readsDiagnostics)
+            scope.localState.saveRowCount(scope.replies.hasResultSet || scope.replies.hasStatementFailed ? -1 : 0)
+            defer { connections.endUse() }
             guard let used = swapPinnedConnection(for: parkedOwnConnection.take()) else { return }
             // After `SET GLOBAL autocommit=0` every connection seems to hold state, so only locks count.
             guard !used.state.pins.isDisjoint(with: [.tableLocks, .backupStage, .backupLock]) else {
-                return environment.pool.discard(used.connection)
+                return hasLastConditions ? conditionsConnection = used.connection : environment.privilegedPool.release(used.connection)
             }
             lockHoldingConnection = ParkedConnection(connection: used.connection, state: LocalState.ConnectionState(pins: used.state.pins))
         }
@@ -194,12 +202,12 @@ final class PrivilegedConnections {
 
     private func swapPinnedConnection(for other: ParkedConnection?) -> ParkedConnection? {
         let state = scope.localState.switchConnection(to: other?.state ?? LocalState.ConnectionState())
-        return connections.swapPinnedConnection(other?.connection).map { ParkedConnection(connection: $0, state: state) }
+        return connections.swapConnection(other?.connection).map { ParkedConnection(connection: $0, state: state) }
     }
 
     /// Copies the session's lexical settings and user variables to the leased connection, so that the server parses the SQL as the gate did.
     private func copySettings(to lease: ConnectionLease, for statement: LocalStatement, done: @escaping (DatabaseError?) -> Void) {
-        guard let parkedOwnConnection else { return done(nil) }
+        guard let parkedOwnConnection, !parkedOwnConnection.state.pins.isEmpty else { return done(nil) }
         // In an account statement, `@host` is not a variable.
         let names =
             statement.classification.adminScope == .server

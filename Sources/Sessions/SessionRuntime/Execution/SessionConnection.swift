@@ -1,51 +1,59 @@
 import Authentication
 import ClusterModel
+import EventLoop
+import LocalDatabase
 import MariaDBConnector
 import MySQLProtocol
+import SchemaCatalog
 import SessionMachine
 import StatementGate
 
-/// Owns the database connection that a session uses. A session without state takes any pooled connection for each statement. A session
-/// with state stays pinned to one until that state is gone.
+/// Owns the database connection of a session, from its first statement until it ends or is parked.
 final class SessionConnection {
-    private(set) var pinnedConnection: MariaDBConnection? { didSet { if mayHoldNamedLocks || isListedAsLockHolder { updateLockHolder() } } }
-    private var isListedAsLockHolder = false
+    /// It stays after it has broken, if the session had state in it, until a statement reports the loss.
+    private(set) var owned: MariaDBConnection? { didSet { if owned !== oldValue { ownedChanged() } } }
+    private(set) var ownedSinceMs: Int = 0
     private(set) var lease: ConnectionLease?
-    private(set) var lastPooledConnectionID: UInt?
-    /// Whether the session has ever read a previous statement's warnings or counts. If so, its reads no longer use shared connections.
-    var hasReadDiagnostics = false
-    /// The connection that has the last statement's warnings or counts. It is kept until another session needs it.
-    private(set) var diagnosticsConnection: MariaDBConnection? {
-        didSet { environment.sharedState.adjustCount(retainedConnections: (diagnosticsConnection == nil ? 0 : 1) - (oldValue == nil ? 0 : 1)) }
-    }
+    let account: SessionAccount
     /// Whether the session has a database that its connection has not entered yet, because the account's password has expired.
     var hasDeferredDatabase: Bool = false
-    private let scope: SessionScope
-    private var poolTicket: PoolTicket?
-    private var roleChangeCountAtTicket: Int = 0
-    /// The lexical mode and overrides of a suspended session, kept until its settings are replayed.
-    private var suspendedSettingEffects: (mode: LexicalMode, shape: SessionOverrides)?
+    /// Whether a routine or a trigger may have created a temporary table in the connection.
+    var hasReachedTemporaryTable: Bool = false
     /// The session's mode while a privileged statement runs on another connection, which gets a copy of the settings.
     var parkedLexicalMode: LexicalMode?
+    /// It is valid while the session's state `hasCopiedConditions`.
+    private(set) var copiedConditions: CopiedConditions?
+    private let scope: SessionScope
+    private var poolWait: (pool: ConnectionPool, ticket: PoolTicket, roleChangeCount: Int)?
+    /// The environment's `databaseGeneration`, and the server's defaults, when the session got its connection.
+    private var databaseGeneration: Int = 0
+    private var variableDefaults: ServerVariableDefaults = ServerVariableDefaults()
+    /// Whether the client knows the connection's own ID, which no other session may then have.
+    private var isOwnIDKnown: Bool = false
+    private var isListedAsLockHolder = false
+    private var isCountedAsIdle: Bool = false {
+        didSet { if isCountedAsIdle != oldValue { environment.sharedState.adjustCount(retainedConnections: isCountedAsIdle ? 1 : -1) } }
+    }
+    /// The lexical mode and overrides of a suspended session, kept until its settings are replayed.
+    private var suspendedSettingEffects: (mode: LexicalMode, shape: SessionOverrides)?
     private var modeCache = LexicalModeCache()
 
-    init(_ scope: SessionScope) { self.scope = scope }
-
-    private var environment: SessionEnvironment { scope.environment }
-    var currentConnection: MariaDBConnection? { lease?.connection ?? pinnedConnection }
-
-    /// The connection that ran the session's last statement, if the session still holds it and may use it for any statement.
-    var heldConnection: MariaDBConnection? {
-        guard lease == nil, let held = pinnedConnection ?? diagnosticsConnection, held.isOpen,
-            held.residue.lastSessionID == scope.identity.clientNumber
-        else { return nil }
-        guard pinnedConnection == nil else { return diagnosticsConnection == nil ? held : nil }
-        environment.pool.checkPrivilegeGeneration()
-        return environment.pool.isCurrent(held) ? held : nil
+    init(_ scope: SessionScope) {
+        self.scope = scope
+        account = SessionAccount(scope.environment.sharedState.privilegeGeneration)
     }
 
-    var lastConnectionID: UInt? { pinnedConnection?.connectionID ?? lastPooledConnectionID }
-    var isWaitingForPool: Bool { poolTicket != nil }
+    private var environment: SessionEnvironment { scope.environment }
+    var currentConnection: MariaDBConnection? { lease?.connection ?? owned }
+    var isWaitingForPool: Bool { poolWait != nil }
+
+    /// The connection, if it is open and suits the node's role.
+    var usableConnection: MariaDBConnection? { owned?.isOpen == true && databaseGeneration == environment.databaseGeneration ? owned : nil }
+
+    /// Whether the session is between statements, and the pool could give it an equivalent connection.
+    var isReplaceable: Bool {
+        lease == nil && poolWait == nil && usableConnection != nil && scope.localState.settingsToReplay == nil && !isOwnIDKnown && account.canLogIn
+    }
 
     /// The account and options that the session's connections log in with.
     var loginAccount: DatabaseAccount? {
@@ -54,8 +62,9 @@ final class SessionConnection {
     }
 
     var lexicalMode: LexicalMode {
-        if let pinnedConnection { return modeCache.mode(of: pinnedConnection, default: defaultLexicalMode) }
-        return parkedLexicalMode ?? suspendedSettingEffects?.mode ?? defaultLexicalMode
+        if let mode = suspendedSettingEffects?.mode { return mode }
+        if let owned { return modeCache.mode(of: owned, default: defaultLexicalMode) }
+        return parkedLexicalMode ?? defaultLexicalMode
     }
 
     private var defaultLexicalMode: LexicalMode {
@@ -66,113 +75,140 @@ final class SessionConnection {
 
     /// The session's deviations from the server's defaults that affect DDL.
     var sessionOverrides: SessionOverrides {
-        if pinnedConnection == nil, let suspendedSettingEffects { return suspendedSettingEffects.shape }
+        if let suspendedSettingEffects { return suspendedSettingEffects.shape }
         let defaults = environment.defaults
-        let changed = pinnedConnection?.session.variables.filter {
+        guard let owned else { return SessionOverrides(variables: [], sqlMode: defaults.sqlMode) }
+        // A connection keeps the global values of its login.
+        let inherited: [String: String] = variableDefaults.values(differingFrom: defaults.variableDefaults)
+        let changed = inherited.merging(scope.localPins.isEmpty ? [:] : owned.session.variables) { $1 }.filter {
             !SessionVariables.kinds(affectedBy: $0.key).isEmpty && defaults.variableDefaults.differs($0.key, $0.value)
         }
-        return SessionOverrides(variables: changed?.keys.sorted() ?? [], sqlMode: pinnedConnection?.session.sqlMode ?? defaults.sqlMode)
+        return SessionOverrides(variables: changed.keys.sorted(), sqlMode: owned.session.sqlMode ?? defaults.sqlMode)
+    }
+
+    // MARK: Taking a connection
+
+    /// Takes a connection of the session's account from the pool.
+    func acquire(done: @escaping (Result<MariaDBConnection, PoolError>) -> Void) {
+        acquire(from: environment.pool, account: loginAccount) { [self] result in
+            if case .success(let connection) = result { adopt(connection) }
+            done(result)
+        }
+    }
+
+    func acquire(from pool: ConnectionPool, account: DatabaseAccount?, done: @escaping (Result<MariaDBConnection, PoolError>) -> Void) {
+        var isAnswered = false
+        let ticket = pool.acquire(account: account) { [self] result in
+            isAnswered = true
+            poolWait = nil
+            done(result)
+        }
+        if !isAnswered, let ticket { poolWait = (pool, ticket, environment.conditions.roleChangeCount) }
+    }
+
+    func adoptLoginConnection(_ connection: MariaDBConnection) {
+        adopt(connection)
+        scope.localState.markBoundToLogin()
+    }
+
+    private func adopt(_ connection: MariaDBConnection) {
+        owned = connection
+        account.loggedIn(connection.login)
+        (ownedSinceMs, databaseGeneration) = (EventLoop.nowMs(), environment.databaseGeneration)
+        variableDefaults = environment.defaults.variableDefaults
+        (isOwnIDKnown, hasReachedTemporaryTable) = (false, false)
+        connection.onLostWhileIdle = { [weak self, unowned connection] in
+            connection.discard()
+            self?.dropIfUnusable()
+        }
+    }
+
+    private func ownedChanged() {
+        isCountedAsIdle = false
+        let number: UInt64 = scope.identity.clientNumber
+        if owned == nil { environment.connectionOwners.remove(number) } else { environment.connectionOwners.insert(number) }
+        updateLockHolder()
+    }
+
+    /// A statement that was routed to the master must not wait for that node's database to return as a slave's. It is routed again.
+    func endWaitIfNoLongerMaster() {
+        guard let poolWait, environment.conditions.roleChangeCount != poolWait.roleChangeCount, environment.conditions.notReadyError != nil else {
+            return
+        }
+        poolWait.pool.failWaitingRequest(poolWait.ticket)
     }
 
     // MARK: Leases
 
     func beginLease(on connection: MariaDBConnection) -> ConnectionLease {
+        owned = connection
+        beginUse()
         let new = ConnectionLease(connection, environment)
         lease = new
         return new
     }
 
-    /// Leases a pooled connection, or refuses the statement if there is none.
-    func acquireLease(
-        for statement: LocalStatement, account: DatabaseAccount?, database: [UInt8]?, preferred: UInt?, then next: @escaping (ConnectionLease) -> Void
-    ) {
-        var isAnswered = false
-        let ticket = environment.pool.acquire(account: account, database: database, preferred: preferred) { [self] result in
-            isAnswered = true
-            self.poolTicket = nil
-            switch result {
-            case .success(let connection): next(beginLease(on: connection))
-            case .failure(let error): statement.refuseOrWait(error.reply, environment)
-            }
-        }
-        if !isAnswered { (poolTicket, roleChangeCountAtTicket) = (ticket, environment.conditions.roleChangeCount) }
-    }
+    /// Takes the connection into use without a lease. `beginLease` or `recordStatus` follows.
+    func beginUse() { isCountedAsIdle = false }
 
-    /// A statement that was routed to the master must not wait for that node's database to return as a slave's. It is routed again.
-    func endWaitIfNoLongerMaster() {
-        guard let poolTicket, environment.conditions.roleChangeCount != roleChangeCountAtTicket, environment.conditions.notReadyError != nil else {
-            return
-        }
-        environment.pool.failWaitingRequest(poolTicket)
-    }
-
-    /// Ends the lease without pinning, releasing or closing its connection.
+    /// Ends the lease, and records nothing.
     @discardableResult func endLease() -> MariaDBConnection? {
         let ended = lease.take()
         ended?.end()
         return ended?.connection
     }
 
-    /// Ends the lease after a statement: pins the connection if it holds state, and releases it otherwise.
-    func pinOrReleaseConnection(retainingDiagnostics: Bool = false) {
+    /// Ends the lease of a connection that no statement of the client has reached.
+    func endUse() {
+        endLease()
+        isCountedAsIdle = owned?.pool === environment.pool && scope.localPins.isEmpty
+        dropIfUnusable()
+    }
+
+    /// Ends the lease after a statement.
+    func statementEnded() {
         guard let connection = endLease() else { return }
         revertForbiddenSettings(connection)
         scope.localState.statementEnded()
         if connection.session.database != nil { hasDeferredDatabase = false }
         if !hasDeferredDatabase { scope.localState.databaseChanged(to: connection.session.database) }
-        connection.residue.lastSessionID = scope.identity.clientNumber
-        pinOrRelease(connection, retainingDiagnostics: retainingDiagnostics)
+        recordStatus(of: connection)
     }
 
-    /// Takes `heldConnection` into use without a lease. `beginLease` or `pinOrRelease` follows.
-    func useHeldConnection() { if diagnosticsConnection != nil { diagnosticsConnection = nil } }
-
-    /// Whether so little of the pool is in use that a session may keep a connection that it does not need.
-    var mayRetainConnection: Bool { environment.pool.inUseCount < environment.pool.limits.connectionsMax / 2 }
-    var mayRetainForDirectPath: Bool { mayRetainConnection && !environment.pool.hasSlotShortage }
-
-    func pinOrRelease(_ connection: MariaDBConnection, retainingDiagnostics: @autoclosure () -> Bool) {
-        // A connection that broke during the node's own queries is treated as if it had broken just after them. If it held state, it stays
-        // pinned, so that the next statement reports the loss.
+    /// A connection that broke during the node's own queries is treated as if it had broken just after them.
+    func recordStatus(of connection: MariaDBConnection) {
         scope.localState.recordServerStatus(
             inTransaction: connection.status.contains(.inTransaction), autocommit: connection.status.contains(.autocommit),
             hasCursors: connection.hasOpenCursors, writes: connection.session.transactionWrites)
-        guard scope.localPins.isEmpty else {
-            if pinnedConnection !== connection || mayHoldNamedLocks || isListedAsLockHolder { pinnedConnection = connection }
-            return
-        }
-        guard connection.isOpen else { return discardWithSessionState(connection) }
-        pinnedConnection = nil
-        lastPooledConnectionID = connection.connectionID
-        connection.closeCursors()
-        connection.residue.isReserved = scope.state.isDriverClient || hasReadDiagnostics
-        guard scope.connectionHold.isStatementFollowed || retainingDiagnostics() else { return environment.pool.release(connection) }
-        // The implicit commit before a privileged statement may have retained another connection.
-        releaseDiagnosticsConnection()
-        diagnosticsConnection = connection
+        updateLockHolder()
+        endUse()
     }
 
-    /// Ends the lease of a connection that the statement never reached.
-    func releaseUnusedConnection() { if let connection = endLease(), connection !== pinnedConnection { environment.pool.release(connection) } }
-
-    /// Closes a leased connection that could not be set up, and holds no state of the session.
-    func discardUnusedConnection() { if let connection = endLease() { environment.pool.discard(connection) } }
+    /// Gives up a connection that is broken or has the setup of another role, unless a statement must first report the loss of its state.
+    ///
+    /// Returns whether it did.
+    @discardableResult func dropIfUnusable() -> Bool {
+        guard lease == nil, let owned, usableConnection == nil, scope.localPins.isEmpty, owned.inFlightCount == 0 else { return false }
+        discardWithSessionState(owned)
+        scope.localState.sequenceValues.masterChanged()
+        return true
+    }
 
     func discardWithSessionState(_ connection: MariaDBConnection) {
         endLease()
-        pinnedConnection = nil
+        owned = nil
         scope.localState.connectionLost()
-        environment.pool.discard(connection)
+        connection.discard()
     }
 
     /// Ends the lease and leaves its connection to finish the commit in the background. The session loses its state on that connection.
     func orphanRunningCommit() {
         lease?.replyStream?.discardRemainingResults()
         guard let connection = endLease() else { return }
-        pinnedConnection = nil
+        owned = nil
         scope.localState.connectionLost()
         // The statement may be complete already, with only the node waiting for the quorum.
-        if connection.inFlightCount == 0 { return environment.pool.discard(connection) }
+        if connection.inFlightCount == 0 { return connection.discard() }
         environment.orphanedCommits.add(connection)
         connection.resume()
     }
@@ -189,7 +225,8 @@ final class SessionConnection {
     /// Gives the connection the session's LAST_INSERT_ID(). Functions, triggers and views may read it even if the SQL does not mention it.
     func restoreInsertID(on connection: MariaDBConnection) {
         let id: UInt64 = scope.localState.lastInsertID
-        guard connection.residue.claimInsertID(id, for: scope.identity.clientNumber) else { return }
+        guard connection.session.insertID != id else { return }
+        connection.session.insertID = id
         // The statement need not wait for this SET, which fails only if the connection does.
         connection.query("SET last_insert_id=\(id)") { _ in }
     }
@@ -206,6 +243,11 @@ final class SessionConnection {
         }
     }
 
+    /// Returns nil if a definition must be read first.
+    func reach(of statement: Statement) -> SchemaTraits? {
+        environment.reachCache.reach(of: statement, in: scope.localState.database, mode: lexicalMode, environment.sharedState.schema)
+    }
+
     /// Returns nil unless the statement's reply must wait for the marks of sequences.
     func sequenceUse(by statement: Statement, beganNs: UInt64) -> (SequenceUse, SequenceWatch.Keeper)? {
         let shared: SharedClientState = environment.sharedState
@@ -214,81 +256,86 @@ final class SessionConnection {
         return inPlace(&scope.localState) { shared.sequences.use(by: statement, beganNs: beganNs, $0, mode: mode) }
     }
 
-    // MARK: Pinning
-
-    private var mayHoldNamedLocks: Bool { !scope.localPins.isDisjoint(with: [.advisoryLocks, .assignedVariables]) }
+    // MARK: State in the connection
 
     /// Lets other sessions translate the connection ID that `IS_USED_LOCK()` returns.
     private func updateLockHolder() {
-        let holder = mayHoldNamedLocks ? pinnedConnection.flatMap { connection in scope.clientSessionID.map { (connection.connectionID, $0) } } : nil
+        let mayHoldNamedLocks: Bool = !scope.localPins.isDisjoint(with: [.advisoryLocks, .assignedVariables])
+        guard mayHoldNamedLocks || isListedAsLockHolder else { return }
+        let holder = mayHoldNamedLocks ? owned.flatMap { connection in scope.clientSessionID.map { (connection.connectionID, $0) } } : nil
         isListedAsLockHolder = holder != nil
         environment.sharedState.sessions.setLockHolder(holder, forClient: scope.identity.clientNumber)
+    }
+
+    /// Call this before a query of the node's own that uses a table, and before the session is parked.
+    func copyConditions(of connection: MariaDBConnection) {
+        guard inPlace(&scope.state, { $0.hasLocalConditions }) else { return }
+        let earlier: CopiedConditions? = scope.state.hasCopiedConditions ? copiedConditions : nil
+        guard earlier?.isMarked != false else { return }
+        copiedConditions = CopiedConditions(of: connection, earlier: earlier)
+        scope.state.conditionsCopied()
+    }
+
+    /// Call this before each statement of the client.
+    func markCopiedConditions(in connection: MariaDBConnection) {
+        guard let copiedConditions else { return }
+        if scope.state.hasCopiedConditions { copiedConditions.mark(connection) } else { self.copiedConditions = nil }
+    }
+
+    func ownIDWasRead() {
+        isOwnIDKnown = true
+        owned?.isReusable = false
     }
 
     /// The suspended settings were made on the master, where they give this lexical mode.
     func expectLexicalMode(_ mode: LexicalMode) { suspendedSettingEffects?.mode = mode }
 
-    func pinLoginConnection(to connection: MariaDBConnection) {
-        pinnedConnection = connection
-        scope.localState.markBoundToLogin()
+    /// Uses another connection, or none, in place of the session's own. Returns the one that was in use before.
+    func swapConnection(_ other: MariaDBConnection?) -> MariaDBConnection? {
+        defer { owned = other }
+        return owned
     }
 
-    /// Pins another connection, or none. Returns the one that was pinned before.
-    func swapPinnedConnection(_ other: MariaDBConnection?) -> MariaDBConnection? {
-        defer { pinnedConnection = other }
-        return pinnedConnection
-    }
+    /// Returns the connection to the pool. The caller must have recorded the loss or suspension of the session's state already.
+    func release() { if let connection = owned.take() { connection.pool?.release(connection) } }
 
-    /// The caller must have recorded the loss or suspension of the session's state already.
-    func closePinnedConnection() { if let connection = pinnedConnection.take() { environment.pool.discard(connection) } }
-
-    /// Gives up the pinned connection, and remembers the effects of its settings until they are replayed.
-    func suspendPinnedConnection() {
+    /// Gives up the connection, and remembers the effects of its settings until they are replayed.
+    func suspend() {
         suspendedSettingEffects = scope.localState.settingsToReplay == nil ? nil : (lexicalMode, sessionOverrides)
-        closePinnedConnection()
+        release()
     }
 
-    /// Pins the connection on which the settings were replayed. Returns false if the lexical mode differs from before the suspension.
-    func pinAfterReplay(on connection: MariaDBConnection) -> Bool {
+    /// Call this when the connection has received the settings. Returns false if the lexical mode differs from before the suspension.
+    func settingsReplayed(on connection: MariaDBConnection) -> Bool {
         scope.localState.settingsReplayed()
-        pinnedConnection = connection
-        guard lexicalMode == suspendedSettingEffects.take()?.mode else { return false }
+        let expected: LexicalMode? = suspendedSettingEffects.take()?.mode
+        guard lexicalMode == expected else { return false }
         revertForbiddenSettings(connection)
         makeReadOnlyOnSlave(connection)
         return true
     }
 
-    /// If the SET fails, the connection is closed, so that no statement runs under autocommit.
-    func switchAutocommitOff() {
-        pinnedConnection?.query(Statement.autocommitOffSQL) { [weak pinnedConnection] in if case .failure = $0 { pinnedConnection?.close() } }
-    }
+    func switchAutocommitOff() { if let owned { enforce(String(decoding: Statement.autocommitOffSQL, as: UTF8.self), on: owned) } }
 
-    /// The server closes a connection that has been idle for a `wait_timeout` that the session or the server has set.
-    func keepAlive() {
-        guard lease == nil, let pinnedConnection else { return }
-        if pinnedConnection.session.variables["wait_timeout"] != nil || scope.serverIdleLimitMs != nil { pinnedConnection.ping() }
-    }
-
-    func releaseDiagnosticsConnection() { if let connection = diagnosticsConnection.take() { environment.pool.release(connection) } }
-
-    /// Leases the connection that holds the last statement's diagnostics, if the statement may still use it.
-    func leaseDiagnosticsConnection(for statement: Statement) -> ConnectionLease? {
-        guard let connection = diagnosticsConnection else { return nil }
-        // Reading diagnostics needs no privilege, so outdated privileges do not matter.
-        guard connection.isOpen, statement.readsOnlyWarnings || statement.readsOnlyDiagnosticCount || environment.pool.isCurrent(connection) else {
-            releaseDiagnosticsConnection()
-            return nil
-        }
-        diagnosticsConnection = nil
-        return beginLease(on: connection)
+    /// Call this when the client has sent a ping, which sets `ROW_COUNT()` to 0.
+    func pingReceived() {
+        scope.localState.saveRowCount(0)
+        guard lease == nil, let owned else { return }
+        // The server closes a connection that has been idle for a `wait_timeout` that the session or the server has set.
+        if owned.session.variables["wait_timeout"] != nil || scope.serverIdleLimitMs != nil { owned.ping() }
     }
 
     // MARK: Enforced settings
 
+    /// No statement waits for such a SET. If it fails, the connection is closed, so that no later statement commits without it.
+    func enforce(_ sql: String, on connection: MariaDBConnection) {
+        connection.query(sql) { [weak connection] in if case .failure = $0 { connection?.fail() } }
+    }
+
     /// A session's READ WRITE setting applies only to its transactions on the master. Its transactions on a slave stay read-only.
     func makeReadOnlyOnSlave(_ connection: MariaDBConnection) {
         guard environment.role == .slave else { return }
-        connection.query("SET SESSION TRANSACTION READ ONLY") { _ in }
+        enforce("SET SESSION TRANSACTION READ ONLY", on: connection)
         // SET TRANSACTION can override the session's setting for the next transaction, so that is reset too.
         if !connection.inTransaction { connection.query("SET TRANSACTION READ ONLY") { _ in } }
     }
@@ -296,14 +343,14 @@ final class SessionConnection {
     private func revertForbiddenSettings(_ connection: MariaDBConnection) {
         guard !connection.session.variables.isEmpty else { return }
         if Charsets.unreadableCharset(of: connection) != nil {
-            connection.query("SET NAMES utf8mb4") { _ in }
+            enforce("SET NAMES utf8mb4", on: connection)
         } else if !scope.state.isDriverClient, connection.session.variables[Charsets.resultsVariableName] ?? "utf8mb4" != "utf8mb4" {
             // The text protocol cannot say which character set a reply has.
-            connection.query("SET SESSION character_set_results=utf8mb4") { _ in }
+            enforce("SET SESSION character_set_results=utf8mb4", on: connection)
         }
         // With `unique_checks` off, the server can lose rows that its binlog has.
         if connection.session.variables[SessionVariables.uniqueChecks] == "OFF" {
-            connection.query("SET SESSION \(SessionVariables.uniqueChecks)=1") { _ in }
+            enforce("SET SESSION \(SessionVariables.uniqueChecks)=1", on: connection)
         }
     }
 
@@ -315,30 +362,46 @@ final class SessionConnection {
             lease.interrupt()
             return true
         }
-        guard let poolTicket else { return false }
-        environment.pool.failWaitingRequest(poolTicket)
+        guard let poolWait else { return false }
+        poolWait.pool.failWaitingRequest(poolWait.ticket)
         return true
     }
 
-    func reset(keepsLogin: Bool) {
+    /// Whether a reset of the connection would leave nothing that the node does not know of. A role outlasts a reset.
+    var canBeReset: Bool {
+        let mayHaveRole: Bool = scope.localState.mayHaveRoutineState && environment.sharedState.schema.traits.contains(.takesLockOrRole)
+        return environment.role == .master && usableConnection?.transaction == nil && usableConnection != nil && !mayHaveRole
+    }
+
+    /// - Parameter keepsConnection: the connection also stays if the session keeps a login that it cannot repeat.
+    func reset(keepsLogin: Bool, keepsConnection: Bool) {
         precondition(lease == nil, "a session is reset between statements")
-        if let pinnedConnection, keepsLogin, scope.localState.isBoundToLogin {
-            environment.pool.resetSession(pinnedConnection) { [self] in
-                if case .failure = $0, self.pinnedConnection === pinnedConnection { discardWithSessionState(pinnedConnection) }
-            }
+        if let owned, keepsLogin, keepsConnection || scope.localState.isBoundToLogin || !account.canLogIn {
+            environment.pool.resetSession(owned) { [self] in if case .failure = $0, self.owned === owned { discardWithSessionState(owned) } }
+            hasReachedTemporaryTable = false
+            variableDefaults = environment.defaults.variableDefaults
         } else {
-            closePinnedConnection()
+            release()
         }
-        lastPooledConnectionID = nil
         suspendedSettingEffects = nil
-        hasReadDiagnostics = false
-        if !keepsLogin { hasDeferredDatabase = false }
+        guard !keepsLogin else { return }
+        hasDeferredDatabase = false
+        account.loggedOut()
+    }
+
+    /// Calls `done` when the database has reset the connection that the session has kept.
+    func awaitReset(done: @escaping () -> Void) {
+        guard let connection = owned else { return done() }
+        connection.query("DO 0") { [self] _ in
+            if owned === connection { recordStatus(of: connection) }
+            done()
+        }
     }
 
     /// Called when the client has disconnected. As on a direct connection, a read is killed and a write runs to its end.
     func close() {
-        if let ticket = poolTicket.take() { environment.pool.cancel(ticket) }
-        guard let lease else { return closePinnedConnection() }
+        if let wait = poolWait.take() { wait.pool.cancel(wait.ticket) }
+        guard let lease else { return release() }
         let connection = lease.connection
         let mustNotBeKilled: Bool = environment.commitsWaitForQuorum || connection.transaction != nil || lease.mayDefine
         let mayCommit = lease.mayCommit && !connection.upload.isActive && mustNotBeKilled

@@ -1,4 +1,3 @@
-import Authentication
 import ClusterModel
 import MariaDBConnector
 import MySQLProtocol
@@ -87,7 +86,8 @@ struct StateReader {
     /// Returns the session variables that a routine or a trigger has set.
     func hiddenNames(after statement: Statement, mode: LexicalMode) -> [String] {
         let kind: Classification = statement.classification
-        guard kind.isWrite || kind.mayChangeData else { return [] }
+        let mayReadView: Bool = kind.classes.contains(.read) || kind.classes.contains(.lockingRead)
+        guard kind.isWrite || kind.mayChangeData || mayReadView else { return [] }
         // The server restores the variables of SET STATEMENT, even if a routine has set them too.
         let restored: Set<String> =
             kind.sessionFacts.contains(.setsForStatement) ? SessionFunctions.identifiers(in: statement.sql, mode: mode) ?? [] : []
@@ -118,7 +118,8 @@ struct StateReader {
 
     private static func isConstant(_ statement: Statement) -> Bool {
         let kind = statement.classification
-        return kind.assignments.isConstant && statement.form.isText && !kind.isWrite && !kind.mayRunProgram
+        let hasNoParameters: Bool = statement.form.isText || !statement.sql.contains(UInt8(ascii: "?"))
+        return kind.assignments.isConstant && hasNoParameters && !kind.isWrite && !kind.mayRunProgram
             && kind.sessionFacts.isDisjoint(with: [.setsUserVariable, .setsForStatement])
     }
 
@@ -127,13 +128,22 @@ struct StateReader {
         name.hasPrefix("tx_") && !lease.connection.serverVersion.contains("10.11.") ? "transaction_" + name.dropFirst("tx_".count) : name
     }
 
+    /// Call this before a query of the node's own that precedes a statement.
+    func saveRowCount(then next: @escaping () -> Void = {}) {
+        guard scope.localState.savedRowCount == nil else { return next() }
+        lease.query("VALUES (\(Self.countColumns)) LIMIT 1") { result in
+            if let row = (try? result.get())?.rows.first { saveCounts(row) }
+            next()
+        }
+    }
+
     func saveCounts(_ row: [String?]) {
         if scope.localState.savedRowCount == nil { scope.localState.saveRowCount(row[0].flatMap { Int64($0) } ?? 0) }
         guard let id = row[1].flatMap({ UInt64($0) }) else { return }
         // A connection that has not been given the session's value yet has another.
-        guard lease.connection.residue.insertIDOwner == scope.identity.clientNumber else { return }
+        guard lease.connection.session.insertID == scope.localState.lastInsertID else { return }
         scope.localState.insertIDReported(id)
-        lease.connection.residue.insertIDReported(id, to: scope.identity.clientNumber)
+        lease.connection.session.insertID = id
     }
 
     private func settings(_ names: [String], _ found: SmallResult) -> [SessionSetting] {

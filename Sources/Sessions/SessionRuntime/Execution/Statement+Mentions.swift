@@ -10,8 +10,10 @@ extension Statement {
         return Mentions(identifiers, in: current)
     }
 
-    /// The text of an EXECUTE does not show what it runs.
+    /// An EXECUTE mentions the names in the text that it runs. A prepared statement runs in the database in which it was prepared.
     func mentions(in current: [UInt8]?, mode: LexicalMode) -> Mentions {
-        mentions(classification.sessionFacts.contains(.executesPrepared) ? nil : SessionFunctions.identifiers(in: sql, mode: mode), in: current)
+        let dynamic: Set<String>? = classification.dynamicStatement?.identifiers
+        if classification.sessionFacts.contains(.executesPrepared) { return Mentions(inAnyDatabase: dynamic) }
+        return mentions(dynamic ?? SessionFunctions.identifiers(in: sql, mode: mode), in: current)
     }
 }

@@ -29,6 +29,9 @@ struct StatementRunner {
 
     /// On a master, resolves dynamic SQL and checks DDL preconditions first.
     func run(_ statement: LocalStatement, _ lease: ConnectionLease) {
+        guard statement.reach != nil || statement.classification.dynamicText != nil && environment.role == .master else {
+            return findReach(statement, lease)
+        }
         if FailoverChecks.areNeeded(for: statement, scope) {
             return failoverChecks(lease).check(statement) { result in
                 do throws(ReplyError) { run(try result.get(), lease) } catch { refuse(statement, error) }
@@ -36,8 +39,14 @@ struct StatementRunner {
         }
         if statement.classification.dynamicText == nil, CallersCountCheck.isNeeded(for: statement, scope) {
             return CallersCountCheck(scope: scope, lease: lease, mode: connections.lexicalMode).check(statement) { result in
-                do throws(ReplyError) { run(try result.get(), lease) } catch { refuseForCounts(statement, error) }
+                do throws(ReplyError) { run(try result.get(), lease) } catch {
+                    connections.statementEnded()
+                    statement.refuseOrWait(error, environment)
+                }
             }
+        }
+        if let target = statement.classification.dynamicStatement?.killTarget, statement.statement.form.executesStatement {
+            return kill(target, statement, lease)
         }
         guard environment.role == .master else { return prepareBinlogAndExecute(statement, lease) }
         if let text = statement.classification.dynamicText { return resolveDynamicSQL(text, statement, lease) }
@@ -49,9 +58,7 @@ struct StatementRunner {
         }
         let determinism: Determinism? = statement.classification.needsDeterminismCheck ? statement.classification.determinism : nil
         guard let determinism, determinism.engineInsertionOffset != nil || !determinism.tablePreconditions.isEmpty else {
-            let facts = statement.classification.sessionFacts
-            if facts.contains(.callsRoutine) { return call(statement, lease) }
-            return facts.contains(.callsFunction) ? callFunctions(statement, lease) : substituteAndExecute(statement, lease)
+            return statement.classification.sessionFacts.contains(.callsRoutine) ? call(statement, lease) : substituteAndExecute(statement, lease)
         }
         let preflight = DDLPreflight(environment: environment, lease: lease, pins: scope.localPins)
         var named = statement
@@ -71,7 +78,38 @@ struct StatementRunner {
         }
     }
 
-    /// Finds out first whether the routine may leave state, because a session keeps its connection only then.
+    /// Asks the schema what the statement's functions, triggers and views do with the session, and gives them its `CONNECTION_ID()`.
+    private func findReach(_ statement: LocalStatement, _ lease: ConnectionLease) {
+        func proceed(_ reach: SchemaTraits) {
+            var known: LocalStatement = statement
+            known.reach = reach
+            guard statement.statement.form.executesStatement, ConnectionIDSwitch.isNeeded(for: statement.classification, reaching: reach) else {
+                return run(known, lease)
+            }
+            ConnectionIDSwitch(scope: scope, connections: connections, lease: lease).prepare(for: statement.classification, reaching: reach) {
+                [known] in
+                if let error = $0 { refuse(known, error) } else { run(known, lease) }
+            }
+        }
+        if let reach = connections.reach(of: statement.statement) { return proceed(reach) }
+        let schema: SharedSchema = environment.sharedState.schema
+        ReachCache.awaitReach(of: statement.statement, in: scope.localState.database, mode: connections.lexicalMode, schema, on: environment.loop) {
+            if lease.isActive { proceed($0) }
+        }
+    }
+
+    /// The database does not know the IDs of sessions, so it gets an empty statement in place of a KILL in dynamic SQL.
+    private func kill(_ target: [UInt8], _ statement: LocalStatement, _ lease: ConnectionLease) {
+        SessionKiller(scope: scope).kill(target, own: lease.connection.connectionID) { error in
+            guard lease.isActive else { return }
+            if let error { return refuse(statement, error) }
+            var empty: LocalStatement = statement
+            empty.statement = Statement(Array("DO 0".utf8), Classification())
+            executeUnlessCancelled(empty, lease)
+        }
+    }
+
+    /// Finds out first whether the routine may leave state, because a session without any can move to another connection.
     private func call(_ statement: LocalStatement, _ lease: ConnectionLease) {
         let kind = statement.classification
         guard !scope.localPins.contains(.assignedVariables),
@@ -83,25 +121,6 @@ struct StatementRunner {
             guard lease.isActive else { return }
             var statement = statement
             statement.leavesNoState = mayLeaveState == false
-            substituteAndExecute(statement, lease)
-        }
-    }
-
-    /// Finds out first whether a function assigns a user variable. The server does not report an assignment by `INTO`, and its report of any
-    /// other is ambiguous if the function is in another database than the session.
-    private func callFunctions(_ statement: LocalStatement, _ lease: ConnectionLease) {
-        guard statement.statement.form.executesStatement, !scope.localPins.contains(.assignedVariables) else {
-            return substituteAndExecute(statement, lease)
-        }
-        // Other names could stand for any function, and a doubt pins no session here, because it could otherwise pin the whole pool.
-        func calls() -> Mentions {
-            let names: Set<String> = SessionFunctions.qualifiedCalls(in: statement.statement.sql, mode: connections.lexicalMode)
-            return statement.statement.mentions(names.filter { $0.allSatisfy(\.isASCII) }, in: scope.localState.database)
-        }
-        environment.check(calls(), reaches: .assignsVariable, along: .fromFunctions) { assigns in
-            guard lease.isActive else { return }
-            var statement = statement
-            statement.assignsThroughFunction = assigns == true
             substituteAndExecute(statement, lease)
         }
     }
@@ -124,7 +143,7 @@ struct StatementRunner {
 
     private func substituteAndExecute(_ statement: LocalStatement, _ lease: ConnectionLease) {
         guard SessionSubstitution.isNeeded(for: statement.statement) else { return executeUnlessCancelled(statement, lease) }
-        SessionSubstitution(scope: scope, lease: lease, mode: connections.lexicalMode).apply(to: statement.statement) {
+        SessionSubstitution(scope: scope, lease: lease, mode: connections.lexicalMode).apply(to: statement) {
             var substituted = statement
             substituted.statement = $0
             executeUnlessCancelled(substituted, lease)
@@ -132,15 +151,8 @@ struct StatementRunner {
     }
 
     private func refuse(_ statement: LocalStatement, _ error: ReplyError) {
-        connections.pinOrReleaseConnection()
+        connections.statementEnded()
         statement.refuse(error)
-    }
-
-    /// The session's next reads keep off the shared connections, so that it can succeed when it tries again.
-    private func refuseForCounts(_ statement: LocalStatement, _ error: ReplyError) {
-        connections.hasReadDiagnostics = true
-        connections.pinOrReleaseConnection()
-        statement.refuseOrWait(error, environment)
     }
 
     /// Has the server evaluate the text of `PREPARE … FROM @text` or `EXECUTE IMMEDIATE expression`, and writes it into the statement,
@@ -200,7 +212,7 @@ struct StatementRunner {
             recordEffects(of: statement, on: connection)
             let own =
                 scope.localState.lastGTID.map { "the session's last one is \($0), as its reply said (gtid=)" } ?? "the session has written nothing"
-            let message = "@@last_gtid is another session's on this database connection: \(own); it is correct after the next write"
+            let message = "@@last_gtid was in the session's former database connection: \(own); it is correct after the next write"
             return refuse(statement, ReplyError(.diagnosticsGone, message))
         }
         lease.mayCommit = statement.classification.mayCommit
@@ -208,11 +220,13 @@ struct StatementRunner {
         lease.sqlModeBefore = connection.session.sqlMode
         let rowCount = statement.statement.form.executesStatement ? scope.localState.takeSavedRowCount() : nil
         if !facts.contains(.readsDiagnostics) || rowCount != nil { connections.restoreInsertID(on: connection) }
-        if let rowCount, !RowCountRestorer.restore(rowCount, before: statement, on: connection, mode: connections.lexicalMode) {
-            return refuse(statement, .diagnosticsGone)
-        }
+        connections.markCopiedConditions(in: connection)
         var prepared = statement
         if environment.role == .master, scope.state.isDriverClient { prepared.unpinSQL = pinValues(of: statement, on: connection) }
+        if let rowCount, !RowCountRestorer.restore(rowCount, before: statement, on: connection, mode: connections.lexicalMode) {
+            if let sql = prepared.unpinSQL { connection.query(sql) { _ in } }
+            return refuse(statement, .diagnosticsGone)
+        }
         let probe: InsertIDProbe? = prepared.unpinSQL == nil ? connections.makeInsertIDProbe(for: statement.statement) : nil
         if let entry = statement.pendingDDL { lease.pendingDDL = entry }
         lease.mayDefine = statement.mayDefine
@@ -378,8 +392,9 @@ struct StatementRunner {
             && StateReader.mayHaveChangedInsertID(
                 statement.statement, reported: succeeded ? stream.insertID : nil, from: scope.localState.lastInsertID)
         let reader: StateReader = StateReader(scope: scope, lease: lease)
-        let hiddenNames: [String] =
-            stream.changedSession || !succeeded ? reader.hiddenNames(after: statement.statement, mode: connections.lexicalMode) : []
+        // The report of a change is ambiguous after a routine of another database, but that of a variable is not.
+        let mayHaveChanged: Bool = stream.changedSession || !succeeded || lease.hasChangedVariables
+        let hiddenNames: [String] = mayHaveChanged ? reader.hiddenNames(after: statement.statement, mode: connections.lexicalMode) : []
         guard readsInsertID || statement.classification.changesSettings || !hiddenNames.isEmpty, connection.isOpen else {
             if !hiddenNames.isEmpty { scope.localState.recordUnreplayableSetting() }
             return readUntrackedVariables(statement, end, stream, lease)
@@ -387,7 +402,7 @@ struct StatementRunner {
         // If the query fails, the reply's insert ID is the best that is known.
         if stream.insertID != 0, !stream.hasProbedInsertID {
             scope.localState.insertIDReported(stream.insertID)
-            connection.residue.insertIDReported(stream.insertID, to: scope.identity.clientNumber)
+            connection.session.insertID = stream.insertID
         }
         reader.read(after: statement, succeeded: succeeded, readsInsertID: readsInsertID, hiddenNames: hiddenNames) {
             readUntrackedVariables(statement, end, stream, lease)
@@ -407,6 +422,9 @@ struct StatementRunner {
             return environment.administratorConnection.query("FLUSH LOCAL ENGINE LOGS") { _ in
                 if lease.isActive { awaitQuorumAndReply(statement, end, stream, lease) }
             }
+        }
+        if kind.classes.contains(.accounts), environment.hasAccounts, !kind.classes.contains(.serverAdministration), !kind.changesEvents {
+            return environment.authenticator.checkPrivileges { if lease.isActive { awaitQuorumAndReply(statement, end, stream, lease) } }
         }
         guard kind.classes.contains(.serverAdministration) || kind.changesEvents else { return awaitQuorumAndReply(statement, end, stream, lease) }
         // Only success proves that the client has the privilege for each assignment.
@@ -462,7 +480,7 @@ struct StatementRunner {
         // The statement ran, so it may have taken a lock or created a table.
         if statement.classification.sessionFacts.contains(.advisoryLock) { scope.localState.record(NamedLockUse.unknown, reply: nil) }
         if statement.classification.sessionFacts.contains(.temporaryTable) { scope.localState.record(TemporaryTableUse.unknown, succeeded: true) }
-        connections.pinOrReleaseConnection()
+        connections.statementEnded()
         statement.onOutcome(.failed(nil))
     }
 
@@ -472,30 +490,20 @@ struct StatementRunner {
         stream.sendFinalEnd(result)
         // Writing the reply may have detected a disconnected client, which ends the lease.
         guard lease.isActive else { return }
-        if result.warningCount > 0 { connection.residue.hasDiagnostics = true }
         // The slave knows the name only in its client's character set.
         if let name = statement.classification.database, name.contains(where: { $0 > 0x7F }), let slave = scope.forwardedIdentity,
             slave.level >= .fencedRecovery
         {
             scope.state.requestHadHiddenEffects()
         }
-        executor.sharedReads.recordReadSpeed(from: statement, stream, result)
         recordEffects(of: statement, on: connection)
-        if scope.localState.recordSuccess(statement.classification, changedSession: stream.changedSession, identifiers: identifiers(of: statement)) {
-            connection.residue.needsReset = true
-        }
+        scope.localState.recordSuccess(statement.classification, changedSession: stream.changedSession, identifiers: identifiers(of: statement))
         if statement.statement.form.executesStatement {
             scope.localState.recordProgress(statement.classification, hasGTID: stream.gtid != nil, hasResultSet: stream.hasResultSet)
         }
         releasePins(after: statement, stream, lease, succeeded: true)
         if facts.contains(.setsReadWriteMode) { connections.makeReadOnlyOnSlave(connection) }
-        // ROW_COUNT() after a write is rare, and the direct path is optional.
-        let mayBeAsked =
-            result.warningCount > 0 || !facts.isDisjoint(with: [.readsDiagnostics, .countsFoundRows])
-            || statement.classification.isWrite && connections.mayRetainConnection
-            || scope.state.isDriverClient && (statement.classification.endsTransaction || statement.statement.isPlain)
-                && connections.mayRetainForDirectPath
-        connections.pinOrReleaseConnection(retainingDiagnostics: mayBeAsked)
+        connections.statementEnded()
         statement.onOutcome(.succeeded())
     }
 
@@ -507,19 +515,12 @@ struct StatementRunner {
         guard lease.isActive else { return }
         let pins = scope.localPins
         let database = scope.localState.database
-        lease.connection.residue.hasDiagnostics = true
-        if statement.statement.form.isPreparation {
-            // Repeating an earlier read would hide this error.
-            executor.giveUpSharedRead()
-            scope.state.localPreparationFailed()
-        }
+        if statement.statement.form.isPreparation { scope.state.localPreparationFailed() }
         recordEffects(of: statement, on: lease.connection)
-        // A failed write may have left state that the server does not report.
-        if statement.classification.isWrite { lease.connection.residue.needsReset = true }
         scope.localState.recordFailure(statement.classification, errorNumber: error.number, pinsBefore: pins)
         releasePins(after: statement, stream, lease, succeeded: false)
-        connections.pinOrReleaseConnection(retainingDiagnostics: true)
-        // A failed USE leaves a pooled connection in its previous database, which may be another session's. Restore this session's own.
+        connections.statementEnded()
+        // A new connection is in no database after a failed USE, but the session stays in its own.
         if statement.statement.onlyChangesDatabase { scope.localState.databaseChanged(to: database) }
         statement.onOutcome(.failed(nil))
     }
@@ -535,7 +536,9 @@ struct StatementRunner {
     private func identifiers(of local: LocalStatement) -> () -> Set<String>? {
         // The text was read in the present mode, unless it has changed that.
         let mode: LexicalMode? = local.classification.changesSettings ? nil : connections.lexicalMode
-        return { mode.flatMap { SessionFunctions.identifiers(in: local.statement.sql, mode: $0) } }
+        return {
+            local.classification.dynamicStatement?.identifiers ?? mode.flatMap { SessionFunctions.identifiers(in: local.statement.sql, mode: $0) }
+        }
     }
 
     private func connectionLost(_ statement: LocalStatement, _ error: DatabaseError, _ stream: ReplyStream, _ lease: ConnectionLease) {
@@ -555,7 +558,7 @@ struct StatementRunner {
                 connections.discardWithSessionState(lease.connection)
                 return statement.onOutcome(.connectionLost)
             }
-            if scope.localPins.isEmpty { connections.discardUnusedConnection() } else { executor.giveUpLeasedConnection() }
+            if scope.localPins.isEmpty { connections.endUse() } else { executor.giveUpLeasedConnection() }
             // A query can write only through a view that calls a function.
             let mayHaveWritten: Bool = isQuery && error.number != DatabaseError.closed.number && environment.sharedState.schema.mayHaveSessionView
             statement.onOutcome(mayHaveWritten ? .connectionLost : .rejected(.localConnectionLost(error, hadState: false)))
@@ -574,7 +577,7 @@ struct StatementRunner {
             var again = statement
             again.mayRetry = false
             again.hasPassedFailoverChecks = false
-            again.countsReadByRoutines = nil
+            (again.countsReadByRoutines, again.reach) = (nil, nil)
             if error.number != DatabaseError.closed.number { again.options.isRepetition = true }
             return executor.run(again)
         }
@@ -592,7 +595,7 @@ struct StatementRunner {
         case 1290: error.messageText.contains("--read-only")
         case 1836: true
         // ER_CANT_EXECUTE_IN_READ_ONLY_TRANSACTION, unless the client itself may have asked for READ ONLY.
-        case 1792: !scope.localState.inTransaction && (environment.role == .slave || connections.pinnedConnection == nil)
+        case 1792: !scope.localState.inTransaction && (environment.role == .slave || scope.localPins.isEmpty)
         default: false
         }
     }
@@ -602,7 +605,7 @@ struct StatementRunner {
         let isSingle = !statement.classification.sessionFacts.contains(.callsRoutine) && stream.gtid == nil
         let mayBeRerouted = statement.mayBeRerouted && isSingle && !scope.localState.inTransaction && !stream.hasSentToClient
         recordEffects(of: statement, on: lease.connection)
-        connections.pinOrReleaseConnection()
+        connections.statementEnded()
         // The server's own message names options that a client cannot know of.
         let advice = "nothing of it was done: send it to the master at \(environment.node.masterDescription)"
         var error: ReplyError =
@@ -631,29 +634,29 @@ struct StatementRunner {
         {
             scope.localState.record(TemporaryTableUse(sql, kind, mode: mode, database: scope.localState.database), succeeded: succeeded)
         }
-        if statement.leavesNoState, succeeded || connection.autocommit, !stream.changedSession, !lease.hasChangedVariables {
+        if statement.leavesNoState, statement.reach?.isDisjoint(with: .leavesHiddenState) == true, succeeded || connection.autocommit,
+            !stream.changedSession, !lease.hasChangedVariables
+        {
             scope.localState.routineLeftNoState()
         }
         if pins.contains(.nextTransaction), stream.gtid != nil, !connection.inTransaction, !scope.localState.inTransaction {
             scope.localState.nextTransactionEnded()
-            // A write to a non-transactional table leaves the characteristics in place.
-            connection.residue.needsReset = true
         }
     }
 
     private func recordEffects(of statement: LocalStatement, on connection: MariaDBConnection) {
         let classes = statement.classification.classes
-        // A failed insert, or one inside a routine, may leave an insert ID that no reply reported.
-        if !statement.classification.isPlainRead { connection.residue.insertIDMayHaveChanged() }
-        // A function may have taken a lock, or left other state that the server does not report.
-        if statement.classification.sessionFacts.contains(.callsFunction) { connection.residue.needsReset = true }
+        if statement.classification.transactionVerb == .xa { connection.isReusable = false }
         if classes.contains(.accounts) || classes.contains(.serverAdministration) { environment.pool.privilegesChanged() }
-        if classes.contains(.drop), statement.classification.droppedTablesRange == nil { environment.pool.databaseDropped() }
-        if statement.classification.mayAdvanceSequence, environment.role == .master {
+        scope.localState.recordExecution(statement.classification, identifiers: identifiers(of: statement))
+        let reach: SchemaTraits = statement.reach ?? []
+        if reach.contains(.sequence) || statement.classification.sessionFacts.contains(.advancesSequence), environment.role == .master {
             scope.localState.sequenceValues.recordPossibleDraw(at: connection.sequencePlace)
         }
-        scope.localState.recordExecution(statement.classification, identifiers: identifiers(of: statement))
-        if statement.assignsThroughFunction { scope.localState.functionAssignedVariables() }
+        if reach.contains(.createsTemporaryTable) { connections.hasReachedTemporaryTable = true }
+        if !reach.isDisjoint(with: .leavesHiddenState) {
+            scope.localState.recordHiddenState(statement.classification, identifiers: identifiers(of: statement))
+        }
     }
 }
 

@@ -59,7 +59,7 @@ struct TransactionIDRecorder {
                 } else if let error = lease.cancellation(of: statement) {
                     lease.query(Self.rollbackSQL) { _ in
                         outcomes.transactionEnded(on: connection)
-                        connections.pinOrReleaseConnection()
+                        connections.statementEnded()
                         statement.refuse(error)
                     }
                 } else {
@@ -104,7 +104,7 @@ struct TransactionIDRecorder {
                 return insertIDRow(id) { failure in if let failure { refuseInTransaction(statement, failure, id) } else { next(nil) } }
             }
             if present == id { return next(nil) }
-            connections.pinOrReleaseConnection()
+            connections.statementEnded()
             statement.refuse(
                 ReplyError(.badRequest, "this transaction has the id \(present) already; the statement was not run, send it without .id"))
         }
@@ -122,14 +122,15 @@ struct TransactionIDRecorder {
     /// Stores the ID that the forwarding slave chose for the open transaction before sending its COMMIT.
     func storeBeforeCommit(_ id: TransactionID, done: @escaping (ReplyError?) -> Void) {
         cancelInsertIfBlocked()
+        connections.copyConditions(of: connection)
         insertIDRow(id) { failure in
             guard case .database(let error)? = failure else {
-                connections.pinOrReleaseConnection()
+                connections.statementEnded()
                 return done(failure.map { Self.replyError($0, id) })
             }
             lease.query(Self.statusProbeSQL) { _ in
                 let isOpen = connection.isOpen
-                if isOpen { connections.pinOrReleaseConnection() } else { connections.discardWithSessionState(connection) }
+                if isOpen { connections.statementEnded() } else { connections.discardWithSessionState(connection) }
                 done(isOpen ? error.reply : .localConnectionLost(error, hadState: true))
             }
         }
@@ -158,7 +159,7 @@ struct TransactionIDRecorder {
         lease.mayCommit = false
         lease.query(Self.statusProbeSQL) { _ in
             guard connection.inTransaction else { return otherwise() }
-            connections.pinOrReleaseConnection()
+            connections.statementEnded()
             statement.refuse(.transactionGone(id))
         }
     }
@@ -261,7 +262,7 @@ struct TransactionIDRecorder {
     private func refuseAutocommitStatement(_ statement: LocalStatement, _ failure: Failure, _ id: TransactionID) {
         if case .database(let error) = failure, error.lostConnection { return connectionLost(statement, error) }
         lease.query(Self.rollbackSQL) { _ in
-            connections.pinOrReleaseConnection()
+            connections.statementEnded()
             if id.isAutomatic {
                 // After `idGone` the slave sends the statement again without an ID.
                 let isFirstRun = if case .database = failure { !statement.options.isRepetition } else { false }
@@ -285,7 +286,7 @@ struct TransactionIDRecorder {
 
     private func refuseRestOfTransaction(_ statement: LocalStatement, _ error: ReplyError) {
         scope.localState.markTransactionIDBroken(error)
-        connections.pinOrReleaseConnection()
+        connections.statementEnded()
         statement.refuse(error)
     }
 

@@ -178,6 +178,7 @@ final class ForwardingExecutor: StatementExecutor, ForwardedConnectionOwner {
         case .transactionID(let id): connection.send(.transactionID(id))
         case .commitID(let id): connection.send(.commitID(id))
         case .closeCursor(let statement): connection.send(.closeCursor(statement))
+        case .reset: connection.send(.reset)
         case .outcome(let id, _): connection.send(.outcome(id))
         case .checkNames(let names): connection.send(.checkNames(names))
         }

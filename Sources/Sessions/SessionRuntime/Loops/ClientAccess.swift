@@ -73,7 +73,7 @@ package import NodeCore
         }
     }
 
-    /// Opens new database connections with the settings for the node's current role. Pinned connections stay as they are.
+    /// Opens new database connections with the settings for the node's current role. Sessions keep theirs until the role changes.
     package func openDatabase() {
         let settings = context.settings
         // Every connection gets the same setup, so that the server parses SQL as the gate does.
@@ -89,7 +89,8 @@ package import NodeCore
         target?.keepsAccountLimits = settings.authentication == .accounts
         let database = ClientDatabase(
             target: target, defaults: defaults, administratorAccount: context.database.server?.administratorLogin,
-            grantingAccount: context.database.server?.grantingLogin)
+            grantingAccount: context.database.server?.grantingLogin, connectionIDProcedure: context.database.connectionIDProcedure,
+            statementMsMax: settings.limits.statementTimeoutMs)
         loops.loginQueue.setDatabaseTarget(target)
         loops.broadcast { $0.use(database) }
         loops.privilegeWatch.databaseOpened()

@@ -1,3 +1,4 @@
+import LocalDatabase
 package import MariaDBConnector
 import StatementGate
 
@@ -9,6 +10,9 @@ package struct ClientDatabase: Sendable {
     let defaults: SessionDefaults
     /// The accounts that run administration statements for which the shared client account lacks the privileges.
     package let administratorAccount, grantingAccount: DatabaseAccount?
+    var connectionIDProcedure: ConnectionIDProcedure?
+    /// The value of `limits.statementMs` in the target's setup.
+    var statementMsMax: Int = 0
 
     /// Returns the account that runs an administration statement for a client without its own account, or nil if the shared account suffices.
     /// - Parameter isOperator: whether the client could also open the database's own socket, and may therefore grant every privilege.

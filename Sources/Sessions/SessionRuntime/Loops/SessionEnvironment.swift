@@ -70,7 +70,14 @@ package final class SessionEnvironment {
     package let authenticator: Authenticator
     package let admin: AdminGateway
     let pool: ConnectionPool
-    let sharedReadLanes: StatementLanes
+    /// The connections of the node's own accounts. A session that needs one keeps its own meanwhile, so they have their own limit.
+    let privilegedPool: ConnectionPool
+    /// The client numbers of the sessions that own a connection of `pool`.
+    var connectionOwners: Set<UInt64> = []
+    /// Called between two requests of a session that owns a connection. It is set while another session waits for one.
+    var onConnectionUnused: ((_ clientNumber: UInt64) -> Void)?
+    /// A number that changes whenever the open connections no longer suit the node's role.
+    private(set) var databaseGeneration: Int = 0
     /// A connection of the node's administrator account, for queries alongside clients' statements.
     let administratorConnection: ControlConnection
     let orphanedCommits: OrphanedCommits
@@ -78,7 +85,7 @@ package final class SessionEnvironment {
     private(set) var switchoverBeganAtMs: Int?
     let meter: LoopMeter
     private(set) lazy var masterConnections: MasterConnections = MasterConnections(self)
-    var fastReadTracker = FastReadTracker()
+    var reachCache: ReachCache = ReachCache()
     var insertShapes: InsertShapes = InsertShapes()
     var classificationCache = ClassificationCache()
     private(set) var database: ClientDatabase?
@@ -99,10 +106,11 @@ package final class SessionEnvironment {
         delegate = services.delegate
         nodeView = NodeView(loop, facts) { services.host.publishFacts() }
         pool = ConnectionPool(loop, limits: Self.poolLimits(facts.settings), budget: common.poolBudget, rights: common.privilegeGeneration)
-        sharedReadLanes = StatementLanes(loop, pool)
-        pool.onPrivilegesChanged = { [weak sharedReadLanes] in sharedReadLanes?.retire() }
+        privilegedPool = ConnectionPool(
+            loop, limits: PoolLimits(connectionsMax: common.privilegedPoolBudget.connectionsMax, idleMs: 1000), budget: common.privilegedPoolBudget,
+            rights: common.privilegeGeneration)
         administratorConnection = ControlConnection(loop)
-        orphanedCommits = OrphanedCommits(pool)
+        orphanedCommits = OrphanedCommits(common.poolBudget)
         authenticator = Authenticator(
             nodeView, common.slots, services.logins, pool: pool, lookups: administratorConnection, rights: common.privilegeGeneration)
         admin = AdminGateway(nodeView, services.admin, log: log)
@@ -181,16 +189,21 @@ package final class SessionEnvironment {
 
     // MARK: The database
 
-    /// Opens new connections to this database from now on. Pinned connections stay as they are.
+    /// Opens new connections to this database from now on. Sessions keep theirs, unless the server or its role is another.
     func use(_ new: ClientDatabase) {
+        // The first setup statement has the defaults, and the others depend on the role.
+        if new.target?.endpoint != database?.target?.endpoint
+            || new.target?.setupStatements.dropFirst() != database?.target?.setupStatements.dropFirst()
+        {
+            databaseGeneration += 1
+        }
         database = new
         defaults = new.defaults
         pool.limits = Self.poolLimits(settings, defaults)
         clientAccount = new.target?.account ?? clientAccount
         lexicalMode = defaults.lexicalMode
         conditions.defaultAutocommit = defaults.autocommit
-        sharedReadLanes.retire()
-        pool.use(new.target, administrator: new.administratorAccount)
+        for pool in [pool, privilegedPool] { pool.use(new.target, administrator: new.administratorAccount) }
     }
 
     /// Finds out whether a connection has broken because the whole database is going away. The node learns of an exit only later.
@@ -199,7 +212,7 @@ package final class SessionEnvironment {
         administratorConnection.query("DO 0") { done((try? $0.get()) == nil) }
     }
 
-    /// Whether the database is known to have no routine that reads a count of its caller.
+    /// Whether the database is known to have no routine, trigger or view that reads a count of its caller.
     var hasNoCountReaders: Bool { sharedState.schema.traits.isDisjoint(with: [SchemaTraits(reading: .all), .staleRoutine]) }
 
     /// Calls `done` with whether the text reaches an object with the trait, or with nil if that cannot be found out now.
@@ -210,14 +223,13 @@ package final class SessionEnvironment {
 
     /// Stops opening connections for clients' statements.
     func closeDatabase() {
-        sharedReadLanes.retire()
-        pool.use(nil, administrator: nil)
+        databaseGeneration += 1
+        for pool in [pool, privilegedPool] { pool.use(nil, administrator: nil) }
     }
 
     func shutDown() {
         masterConnections.closeIdle()
-        sharedReadLanes.retire()
-        pool.close()
+        for pool in [pool, privilegedPool] { pool.close() }
         administratorConnection.setTarget(nil)
     }
 

@@ -12,6 +12,7 @@ package final class SharedClientState: Sendable {
     package let appliedPosition: AppliedPosition
     package let outcomes: OutcomeRegistry
     package let poolBudget: PoolBudget
+    let privilegedPoolBudget: PoolBudget = PoolBudget(connectionsMax: 32)
     package let privilegeGeneration = PrivilegeGeneration()
     let schema: SharedSchema
     package let outputBudget: OutputBudget
@@ -34,7 +35,7 @@ package final class SharedClientState: Sendable {
     private let lastDialFailure: Mutex<(reason: String, atMs: Int)?> = Mutex(nil)
 
     private let hasSeenTableDamage = Atomic<Bool>(false)
-    /// The number of connections that sessions retain only for the diagnostics of their last statement.
+    /// The number of connections whose sessions are between statements, and have no state in them.
     private let retainedConnectionCount = Atomic<Int>(0)
     /// - Parameter loops: the number of loops that serve clients.
     package init(
@@ -80,9 +81,9 @@ package final class SharedClientState: Sendable {
 
     func adjustCount(retainedConnections change: Int) { if change != 0 { retainedConnectionCount.wrappingAdd(change, ordering: .relaxed) } }
 
-    /// The pool as operators see it. A retained connection counts as idle, because any session that lacks one can have it.
+    /// The pool as operators see it. A connection without state counts as idle, because any session that lacks one can have it.
     package var poolUsage: (inUse: Int, idle: Int, waiting: Int) {
-        let inUse = poolBudget.inUseCount
+        let inUse = poolBudget.inUseCount + privilegedPoolBudget.inUseCount
         let retained = retainedConnectionCount.load(ordering: .relaxed)
         return (max(0, inUse - retained), poolBudget.idleCount + min(inUse, retained), poolBudget.waiterCount)
     }

@@ -55,6 +55,8 @@ package final class LoopMeter: Sendable {
         return totals
     }
 
+    func addParkedSession() { lockedCounters.withLock { $0.parkedSessionCount += 1 } }
+
     func addReplay(isCompleted: Bool) {
         lockedCounters.withLock { if isCompleted { $0.completedReplayCount += 1 } else { $0.failedReplayCount += 1 } }
     }

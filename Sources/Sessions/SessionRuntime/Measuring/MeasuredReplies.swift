@@ -17,7 +17,7 @@ final class MeasuredReplies: ReplySink {
     var clientSink: any ReplySink
     /// The statement that is answered next.
     var currentStatement: MeasuredStatement?
-    /// The reads that follow `currentStatement` in the same batch (see `SharedReads`).
+    /// The reads that follow `currentStatement` in the same batch (see `PipelinedReads`).
     var batchedReads: [MeasuredStatement] = []
     private(set) var heldStatements: HeldStatements = HeldStatements()
     private var currentRun = StatementMeasurement()

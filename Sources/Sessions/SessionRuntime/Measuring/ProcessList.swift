@@ -16,6 +16,8 @@ enum ProcessList {
         let connectionID: UInt?
         let statement: [UInt8]?
         let elapsedMs: Int
+        /// Whether its DDL waits in `DDLAttempts`, while its connection is idle.
+        let isWaitingAside: Bool
     }
 
     private static let rowCountMax = 2000
@@ -55,9 +57,10 @@ enum ProcessList {
         let rows = listed.map { session -> [String?] in
             let thread = session.connectionID.flatMap { threadsByID.removeValue(forKey: $0) }
             let isRunning = session.statement != nil
+            let state: String? = session.isWaitingAside ? "Waiting for table metadata lock" : thread?[Field.state]
             let head: [String?] = [
                 "\(session.id.rawValue)", session.user, session.host, session.database, isRunning ? thread?[Field.command] ?? "Query" : "Sleep",
-                "\(session.elapsedMs / 1000)", isRunning ? thread?[Field.state] ?? "" : "",
+                "\(session.elapsedMs / 1000)", isRunning ? state ?? "" : "",
                 session.statement.map { String(decoding: trimmed($0).prefix(bytesEach), as: UTF8.self) }, "\(session.elapsedMs)",
             ]
             var row = head + (thread.map { Array($0[Field.stage...]) } ?? Array(repeating: "0", count: columns.count - Field.stage))

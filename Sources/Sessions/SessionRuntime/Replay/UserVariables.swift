@@ -3,6 +3,8 @@ struct UserVariables {
     private static let countMax: Int = 1000
     /// The limit for all values together.
     private static let bytesMax: Int = 256 << 10
+    /// The table truncates longer names.
+    private static let listedNameLength: Int = 64
 
     /// The table truncates long values, so only the names and types are read from it.
     static let listSQL: String = """
@@ -15,9 +17,8 @@ struct UserVariables {
     init?(_ rows: [[String?]]) {
         guard rows.count <= Self.countMax else { return nil }
         for row in rows {
-            guard let name = row[0], let type = row[1], name.utf8.allSatisfy({ (0x20..<0x7f).contains($0) && !"`\\".utf8.contains($0) }) else {
-                return nil
-            }
+            guard let name = row[0], let type = row[1], name.count < Self.listedNameLength else { return nil }
+            guard name.utf8.allSatisfy({ (0x20..<0x7f).contains($0) && !"`\\".utf8.contains($0) }) else { return nil }
             variables.append(("@`\(name)`", type))
         }
     }

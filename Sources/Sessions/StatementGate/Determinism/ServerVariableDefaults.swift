@@ -10,6 +10,11 @@ package struct ServerVariableDefaults: Sendable, Hashable {
         return value.lowercased() != "default" && values[name] != Self.canonical(value)
     }
 
+    /// Returns those of these values that the other defaults do not have.
+    package func values(differingFrom other: ServerVariableDefaults) -> [String: String] {
+        values == other.values ? [:] : values.filter { other.values[$0.key] != $0.value }
+    }
+
     private static func canonical(_ value: String) -> String {
         switch value.lowercased() {
         case "on", "true", "yes", "1": "1"

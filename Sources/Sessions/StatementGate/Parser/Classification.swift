@@ -80,6 +80,11 @@ package struct Classification: Sendable, Equatable {
         get { details.isEmpty ? nil : details.values.dynamicText }
         _modify { yield &details.values.dynamicText }
     }
+    /// Set if the text is a single EXECUTE whose text is known.
+    package internal(set) var dynamicStatement: DynamicStatement? {
+        get { details.isEmpty || statementCount > 1 ? nil : details.values.dynamicStatement }
+        _modify { yield &details.values.dynamicStatement }
+    }
     /// The earlier values that the text of dynamic SQL reads, if it is known and reads any.
     var dynamicReads: EarlierValues? {
         get { details.isEmpty ? nil : details.values.dynamicReads }
@@ -225,6 +230,7 @@ extension Classification {
         var dropTargetRange: Range<Int>?
         var killArgumentRange: Range<Int>?
         var dynamicText: DynamicText?
+        var dynamicStatement: DynamicStatement?
         var dynamicReads: EarlierValues?
         var dynamicSequences: [EarlierValues.Sequence]? = []
         var unscopedVariableOffsets: [Int] = []

@@ -83,6 +83,7 @@ private func mergePasses(_ one: Classification, _ other: Classification) throws(
     if one.adminScope != other.adminScope { joined.adminScope = nil }
     if one.rowChange != other.rowChange { joined.rowChange = nil }
     joined.dynamicText = one.dynamicText ?? other.dynamicText
+    if one.dynamicStatement != other.dynamicStatement { joined.dynamicStatement = nil }
     if one.dynamicSequences != other.dynamicSequences { joined.dynamicSequences = nil }
     joined.determinism.formUnion(other.determinism)
     if one.determinism.engineInsertionOffset != other.determinism.engineInsertionOffset { joined.determinism.engineInsertionOffset = nil }

@@ -21,9 +21,14 @@ package struct PreparedStatements: Sendable, Equatable {
 
     /// Forgets the names that a failed compound statement may or may not have prepared again. Their EXECUTE then counts as unknown dynamic SQL.
     package mutating func recordFailure(_ classification: Classification) {
+        // A failed PREPARE has deallocated the name.
+        for preparation in classification.preparations { statements[Self.key(preparation.name)]?.dynamicStatement = nil }
         guard classification.hasCompoundStatement else { return }
         for preparation in classification.preparations where preparation.statement != nil { statements[Self.key(preparation.name)] = nil }
     }
+
+    /// The routine may have prepared another text under any name.
+    package mutating func routineWasCalled() { for name in Array(statements.keys) { statements[name]?.dynamicStatement = nil } }
 
     mutating func apply(_ preparation: Classification.Preparation) {
         let key = Self.key(preparation.name)

@@ -1,4 +1,4 @@
-/// The session state that a statement changes or depends on. These facts decide whether a session can share connections.
+/// The session state that a statement changes or depends on. These facts decide whether a session can move to another connection.
 @usableFromInline package struct SessionFacts: OptionSet, Hashable, Sendable {
     @usableFromInline package let rawValue: UInt64
 
@@ -81,6 +81,8 @@
     package static let setsLastInsertID = SessionFacts(rawValue: 1 << 41)
     /// START TRANSACTION WITH CONSISTENT SNAPSHOT, with or without an access mode.
     package static let takesSnapshot = SessionFacts(rawValue: 1 << 42)
+    /// COMMIT RELEASE and ROLLBACK RELEASE, after which a server closes the connection.
+    package static let releasesConnection = SessionFacts(rawValue: 1 << 43)
 }
 
 /// A statement's effect on the session's transaction.

@@ -15,6 +15,7 @@ extension StatementParser {
             statement.classes.formUnion(earlier.classes)
             statement.sessionFacts.formUnion(earlier.sessionFacts)
             statement.dynamicReads = nil
+            statement.dynamicStatement = nil
         }
         try record(.init(name: name, statement: statement))
     }
@@ -62,6 +63,7 @@ extension StatementParser {
         result.classes.formUnion(inner.classes)
         result.sessionFacts.formUnion(inner.sessionFacts)
         result.dynamicReads = inner.dynamicReads
+        if !isInBody { result.dynamicStatement = inner.dynamicStatement }
         if inner.sessionFacts.contains(.readsLastSequenceValue) {
             result.dynamicSequences = result.dynamicSequences.flatMap { known in inner.dynamicReads?.sequences.map { known + $0 } }
         }
@@ -100,6 +102,7 @@ extension StatementParser {
                 var statement = try parseStatement(in: text, dynamicSQLMode)
                 let isReading = !statement.sessionFacts.isDisjoint(with: [.readsLastSequenceValue, .readsDiagnostics])
                 statement.dynamicReads = isReading ? EarlierValues(text, statement, mode: dynamicSQLMode) : nil
+                statement.dynamicStatement = DynamicStatement(text, statement, mode: dynamicSQLMode)
                 return statement
             }
         }

@@ -80,7 +80,7 @@ extension StatementParser {
             chain = try !accept(.no)
             try expect(.chain)
         }
-        if try accept(.no) { try expect(.release) } else { _ = try accept(.release) }
+        if try accept(.no) { try expect(.release) } else if try accept(.release) { result.sessionFacts.formUnion(.releasesConnection) }
         return chain
     }
 

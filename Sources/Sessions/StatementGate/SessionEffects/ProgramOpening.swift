@@ -32,14 +32,16 @@ package struct ProgramOpening {
     package private(set) var calledNames: Set<String> = []
 
     /// Returns nil if the text cannot be tokenized.
-    package init?(_ sql: [UInt8], isRequest: Bool = false, for count: EarlierCounts, mode: LexicalMode) {
+    package init?(_ sql: [UInt8], isRequest: Bool = false, isTrigger: Bool = false, for count: EarlierCounts, mode: LexicalMode) {
         guard var tokens = TokenBuffer(sql, mode: mode) else { return nil }
         if isRequest { tokens.removeDefinitions() }
-        self.init(tokens, for: count, mode: mode)
+        self.init(tokens, isTrigger: isTrigger, for: count, mode: mode)
     }
 
-    init(_ tokens: TokenBuffer, for count: EarlierCounts, mode: LexicalMode) {
-        let replacingWords: Set<String> = count == .foundRows ? Self.queryWords : count == .rowCount ? Self.statementWords : Self.tableWords
+    init(_ tokens: TokenBuffer, isTrigger: Bool = false, for count: EarlierCounts, mode: LexicalMode) {
+        var replacingWords: Set<String> = count == .foundRows ? Self.queryWords : count == .rowCount ? Self.statementWords : Self.tableWords
+        // In a trigger, the server does not count the rows of INSERT … VALUES.
+        if isTrigger, count == .rowCount { replacingWords.subtract(["insert", "replace"]) }
         var isOpen: Bool = true
         var isReplacing: Bool = false
         var isCursor: Bool = false

@@ -11,6 +11,8 @@ package struct SessionFunctions {
     private static let aliasBytesMax = 255
 
     package var sessionID: UInt32?
+    /// The database connection's own ID, if the function would return another.
+    package var threadID: UInt32?
     /// The session IDs by database connection ID, for the connections that may hold named locks.
     package var lockHolders: [UInt: UInt32]?
     /// The values of `ROW_COUNT()`, `FOUND_ROWS()`, `@@warning_count` and `@@error_count`, by their lowercase names.
@@ -39,6 +41,14 @@ package struct SessionFunctions {
         return Set(calls.map(tokens.name))
     }
 
+    /// A `FROM` in parentheses does not count, because it may belong to a function such as `TRIM()`.
+    package static func namesTable(_ sql: [UInt8]) -> Bool {
+        guard let tokens = TokenBuffer(sql, mode: .standard), tokens.word(0) != "unlock" else { return false }
+        return tokens.topLevelIndices(tokens.indices).contains {
+            tokens.word($0) == "table" || tokens.word($0) == "from" && tokens.word($0 + 1) != "dual"
+        }
+    }
+
     /// Returns nil if the text needs no change.
     package func substituting(in sql: [UInt8], _ kind: Classification, mode: LexicalMode) -> [UInt8]? {
         guard !kind.isKill, let tokens = TokenBuffer(sql, mode: mode) else { return nil }
@@ -48,7 +58,7 @@ package struct SessionFunctions {
         let editable: Range<Int> = 0..<(definition ?? tokens.indices.count)
         if let query = showProcessList(tokens) { return Array(query.utf8) }
         var functions = self
-        if tokens.indices.contains(where: { Self.threadIDColumns.contains(tokens.name($0)) }) { functions.sessionID = nil }
+        if tokens.indices.contains(where: { Self.threadIDColumns.contains(tokens.name($0)) }) { functions.sessionID = threadID }
         var edits = tokens.firstStatement.clamped(to: editable).flatMap { functions.edits(at: $0, tokens) }
         // A later statement of the text reads the counts of its own predecessor.
         functions.counts = [:]

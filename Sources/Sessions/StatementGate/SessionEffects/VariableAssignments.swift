@@ -14,6 +14,8 @@ package struct VariableAssignments: Sendable, Equatable {
     ]
     /// The server does not return these values in a form that can be assigned.
     private static let unreadableNames: Set<String> = ["timestamp", "system_versioning_asof", "role"]
+    /// An assignment changes only the flags that it names.
+    private static let flagSetNames: Set<String> = ["optimizer_switch", "optimizer_trace"]
 
     package private(set) var names: Set<String> = []
     /// Whether the text is a SET of literals, which has the same effect on any connection.
@@ -65,6 +67,7 @@ package struct VariableAssignments: Sendable, Equatable {
     private static func isConstant(_ literal: String?, for name: String) -> Bool {
         // Backslashes and other characters than ASCII depend on the session's lexical mode.
         guard let literal, literal.utf8.allSatisfy({ $0 < 0x80 && $0 != UInt8(ascii: "\\") }) else { return false }
+        if flagSetNames.contains(name) { return false }
         if literal == "default" { return unreadableNames.contains(name) }
         return !["current_", "utc_", "localtime"].contains(where: literal.hasPrefix)
     }

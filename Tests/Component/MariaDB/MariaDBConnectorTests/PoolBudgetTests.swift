@@ -32,7 +32,8 @@ import Testing
             second.giveBack(pools[1], "waits")
             for pool in pools { pool.close() }
         }
-        #expect(pools[0].budget.inUseCount == 0 && pools[0].budget.idleCount == 0)
+        #expect(pools[0].budget.inUseCount == 0)
+        try await until("all are closed") { pools[0].budget.idleCount == 0 }
     }
 
     @Test(arguments: [1, 2, 3]) func `a pool whose callers never end does not keep another out`(connectionsMax: Int) async throws {
@@ -44,7 +45,7 @@ import Testing
         // Each is given back after a moment, and there is always a next one.
         let isServed = try await untilServed(other, busy, pools[0])
         #expect(isServed)
-        #expect(pools[0].waiterCount > 0)
+        #expect(pools[0].hasBlockedWaiters)
         try await onLoop { _ in for pool in pools { pool.close() } }
         try await onLoop { _ in
             for name in busy.connections.keys.sorted() { busy.giveBack(pools[0], name) }

@@ -10,8 +10,8 @@ import MariaDBConnector
 
     nonisolated init() {}
 
-    func ask(_ pool: ConnectionPool, _ name: String, _ account: DatabaseAccount? = nil, database: [UInt8]? = nil) {
-        tickets[name] = pool.acquire(account: account, database: database, preferred: nil) { result in
+    func ask(_ pool: ConnectionPool, _ name: String, _ account: DatabaseAccount? = nil) {
+        tickets[name] = pool.acquire(account: account) { result in
             self.order.append(name)
             switch result {
             case .success(let connection): self.connections[name] = connection

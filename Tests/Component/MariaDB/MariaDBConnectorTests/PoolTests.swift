@@ -32,15 +32,18 @@ import Testing
         let callers = PoolCallers()
         try await onLoop { _ in for name in ["a", "b", "c", "d", "e"] { callers.ask(pool, name) } }
         try await until("the first two") { callers.order == ["a", "b"] }
-        #expect(pool.waiterCount == 3)
-        #expect(pool.inUseCount == 2)
+        #expect(pool.budget.waiterCount == 3)
+        #expect(pool.budget.inUseCount == 2)
         try await onLoop { _ in callers.giveBack(pool, "b") }
-        #expect(callers.order == ["a", "b", "c"])
+        try await until("the third") { callers.order == ["a", "b", "c"] }
         try await onLoop { _ in callers.ask(pool, "f") }
-        try await onLoop { _ in for name in ["a", "c", "d", "e"] { callers.giveBack(pool, name) } }
+        for (holder, next) in [("a", "d"), ("c", "e"), ("d", "f")] {
+            try await onLoop { _ in callers.giveBack(pool, holder) }
+            try await until(next) { callers.order.last == next }
+        }
         #expect(callers.order == ["a", "b", "c", "d", "e", "f"])
         try await end(callers)
-        #expect(pool.inUseCount == 0)
+        #expect(pool.budget.inUseCount == 0)
     }
 
     @Test func `a connection given back serves the next caller`() async throws {
@@ -48,10 +51,9 @@ import Testing
         let callers = PoolCallers()
         try await onLoop { _ in callers.ask(pool, "a") }
         let first = try await until("a") { callers.connections["a"] }
-        try await onLoop { _ in
-            callers.giveBack(pool, "a")
-            callers.ask(pool, "b")
-        }
+        try await onLoop { _ in callers.giveBack(pool, "a") }
+        try await until("the reset") { pool.resettingCount == 0 }
+        try await onLoop { _ in callers.ask(pool, "b") }
         #expect(callers.connections["b"] === first)
         try await end(callers)
     }
@@ -95,6 +97,7 @@ import Testing
             if let ticket = callers.tickets["c"] { pool.cancel(ticket) }
             callers.giveBack(pool, "a")
         }
+        try await until("the next") { callers.order.count == 3 }
         #expect(callers.order == ["a", "b", "d"])
         try await end(callers)
     }
@@ -293,7 +296,7 @@ import Testing
                 pool.use(nil)
                 callers.ask(pool, "while it is said to be down")
             }
-            #expect(pool.waiterCount == 1)
+            #expect(pool.budget.waiterCount == 1)
             try await onLoop { _ in
                 callers.giveBack(pool, "before it was ever up")
                 pool.use(target)

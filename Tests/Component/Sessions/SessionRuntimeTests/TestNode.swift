@@ -125,6 +125,7 @@ import TextProtocol
         done(.success(nil))
     }
     func awaitLoginTurn(_ session: UInt64, from host: PeerHost, hasFailed: Bool, mayBegin: @escaping @LoopActor () -> Void) { mayBegin() }
+    func checkPrivileges(done: @escaping @LoopActor () -> Void) { done() }
     func cachedLoginUsed(from host: PeerHost) {}
     func loginEnded(from host: PeerHost, isWrong: Bool, done: @escaping @LoopActor () -> Void) { done() }
     func cancelLogin(_ session: UInt64) {}

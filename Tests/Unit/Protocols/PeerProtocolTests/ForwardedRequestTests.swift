@@ -23,7 +23,7 @@ import Testing
             .statement(sql, .execution(values)), .statement([], .fetch(StatementCursor(statement: 1, rows: 2))),
             .loginOptions(LoginOptions(countsFoundRows: true, sendsFiles: true, collation: "latin1_bin"), isDriver: true), .login([1, 2]),
             .identity(identity), .consistency(.linearizable), .transactionID(id), .commitID(automaticID), .outcome(id), .closeCursor(7),
-            .runOptions(options), .runOptions(RunOptions(outcomeID: automaticID)), .filePart([]), .interruption, .checkNames(["a", "b c"]),
+            .runOptions(options), .runOptions(RunOptions(outcomeID: automaticID)), .filePart([]), .interruption, .reset, .checkNames(["a", "b c"]),
             .statement(Array(repeating: 0x20, count: Packet.payloadBytesMax - 1), .text), .kill,
         ]
     }

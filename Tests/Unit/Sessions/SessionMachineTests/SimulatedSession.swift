@@ -159,7 +159,7 @@ struct SimulatedSession {
         if statement.classification.changesSettings {
             machine.state.record([SessionSetting(statement.classification.assignments.names, statement.sql)])
         }
-        _ = machine.state.local.recordSuccess(statement.classification, changedSession: false)
+        machine.state.local.recordSuccess(statement.classification, changedSession: false)
         machine.state.local.recordServerStatus(
             inTransaction: connection.transaction != nil, autocommit: true, hasCursors: false, writes: connection.writes)
         local = machine.state.local.pins.isEmpty ? nil : connection

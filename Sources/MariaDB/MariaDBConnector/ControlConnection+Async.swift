@@ -1,5 +1,4 @@
-package import EventLoop
-package import MariaDBConnector
+import EventLoop
 
 extension ControlConnection {
     /// Runs a query on a connection of the node's loop.

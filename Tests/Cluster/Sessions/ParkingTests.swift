@@ -2,8 +2,8 @@ import ClusterHarness
 import Testing
 
 extension ClusterTier {
-    /// Sessions without state share database connections: none may find what another left there.
-    @Suite struct SharedConnectionTests {
+    /// Sessions take turns on a very small pool. Each keeps its state, and none finds what another has left.
+    @Suite struct ParkingTests {
         /// One connection for everybody, or a few.
         private func run(connections: Int = 1, _ body: (NodeProcess) throws -> Void) throws {
             let settings = ["pool": #"{"connectionsMax": \#(connections)}"#]
@@ -40,7 +40,24 @@ extension ClusterTier {
                 #expect(try a.rows("SHOW WARNINGS") == ["Warning|1365|Division by 0"])
                 try a.ok("INSERT IGNORE INTO d.t (v) VALUES (1/0)")
                 try b.ok("SELECT 1")
-                try a.refused("DIAGNOSTICS-GONE", "SHOW WARNINGS")
+                #expect(try a.rows("SHOW WARNINGS") == ["Warning|1365|Division by 0"])
+                #expect(try a.rows("SHOW ERRORS") == [])
+                #expect(try a.value("SELECT @@warning_count") == "1")
+                try a.refused("DIAGNOSTICS-GONE", "GET DIAGNOSTICS @n = NUMBER")
+                try a.ok("SELECT * FROM d.t")
+                try b.ok("SELECT 1")
+                #expect(try a.rows("SHOW WARNINGS") == [])
+            }
+        }
+
+        @Test func `a statement on a privileged connection replaces the session's warnings if it uses a table`() throws {
+            try run { node in
+                let client = try node.connect()
+                for (sql, warningCount) in [("FLUSH TABLE d.t", 0), ("FLUSH LOGS", 3)] {
+                    try client.ok("SELECT seq / 0 FROM d.seq_1_to_3")
+                    try client.ok(sql)
+                    #expect(try client.rows("SHOW WARNINGS").count == warningCount, "\(sql)")
+                }
             }
         }
 
@@ -74,6 +91,32 @@ extension ClusterTier {
                 }
                 try a.ok("SELECT d.reads_only(), v FROM d.t")
                 #expect(try a.rows(".status").contains("pool.in_use|0"))
+            }
+        }
+
+        @Test func `a session keeps its connection for state that cannot be copied`() throws {
+            try run(connections: 2) { node in
+                let owner = try Driver(node, database: "d")
+                for sql in [
+                    "CREATE PROCEDURE fixes_time() SET timestamp = 1000", "SET sql_mode = ORACLE",
+                    "CREATE PACKAGE counter AS FUNCTION up RETURN INT; END",
+                    "CREATE PACKAGE BODY counter AS n INT := 0; FUNCTION up RETURN INT AS BEGIN n := n + 1; RETURN n; END; END",
+                    "CREATE FUNCTION counts RETURN INT AS BEGIN RETURN counter.up(); END",
+                ] { try owner.run(sql) }
+                let long = "@" + String(repeating: "v", count: 70)
+                let cases = [
+                    (["CALL fixes_time()"], "SELECT UNIX_TIMESTAMP()", "1000"), (["DO counts()"], "SELECT counts()", "2"),
+                    (["SET \(long) = 3"], "SELECT \(long)", "3"),
+                    (["SET sql_auto_is_null = 1", "INSERT INTO t (v) VALUES (4)"], "SELECT v FROM t WHERE id IS NULL", "4"),
+                    (["SET profiling = 1", "DO 5"], "SELECT COUNT(*) > 0 FROM information_schema.PROFILING", "1"),
+                ]
+                for (statements, question, answer) in cases {
+                    let session = try Driver(node, database: "d")
+                    for sql in statements { try session.run(sql) }
+                    for _ in 0..<3 { try Driver(node).run("DO 1") }
+                    try owner.run("DO 1")
+                    #expect(try session.run(question) == [answer], "\(statements)")
+                }
             }
         }
 
@@ -141,14 +184,13 @@ extension ClusterTier {
             }
         }
 
-        @Test func `@@last_gtid is of the session's own last write, or is told in words`() throws {
+        @Test func `@@last_gtid is of the session's own last write`() throws {
             try run(connections: 3) { node in
                 let (a, b) = (try node.connect(), try node.connect())
                 let first = try #require(try a.ok("INSERT INTO d.t (v) VALUES (1)").gtid)
                 try b.ok("SELECT 1")
                 #expect(try b.value("SELECT @@last_gtid") == "")
-                let told = try a.refused("DIAGNOSTICS-GONE", "SELECT @@session.last_gtid")
-                #expect(told.contains("\(first),"), "\(told)")
+                #expect(try a.value("SELECT @@session.last_gtid") == "\(first)")
                 let second = try #require(try a.ok("INSERT INTO d.t (v) VALUES (2)").gtid)
                 try node.connect().ok("INSERT INTO d.t (v) VALUES (3)")
                 #expect(try a.value("SELECT @@last_gtid") == "\(second)")
@@ -168,23 +210,19 @@ extension ClusterTier {
             }
         }
 
-        @Test func `a lock that a function takes goes with its session, or before`() throws {
-            try run { node in
+        @Test func `a lock that a function takes lasts as long as its session`() throws {
+            try run(connections: 2) { node in
                 try node.connect().ok("INSERT INTO d.t (v) VALUES (1)")
                 for sql in ["SELECT locks()", "DO locks()", "SELECT locks() FROM t FOR UPDATE"] {
                     let (a, b, c) = (try node.connect(), try node.connect(), try node.connect())
                     // The function is of their own database: where it is of another, the server tells of a change.
                     for client in [a, b, c] { try client.ok("USE d") }
-                    // Once more where the node renews its connections just then, since the function above gave rights.
-                    try waitUntil("\(sql) takes it") {
-                        try a.ok(sql)
-                        return try node.root("SELECT IS_FREE_LOCK('within')").contains("0")
-                    }
+                    try a.ok(sql)
+                    for client in [b, c, b] { #expect(try client.value("SELECT IS_FREE_LOCK('within')") == "0", "\(sql)") }
                     a.close()
                     try waitUntil("the lock is free") { try node.root("SELECT IS_FREE_LOCK('within')").contains("1") }
                     try b.ok(sql)
-                    #expect(try c.value("SELECT IS_FREE_LOCK('within')") == "1", "\(sql)")
-                    try b.ok(sql)
+                    #expect(try c.value("SELECT IS_FREE_LOCK('within')") == "0", "\(sql)")
                     try b.ok(".reset")
                     try waitUntil("the lock is free") { try node.root("SELECT IS_FREE_LOCK('within')").contains("1") }
                 }
@@ -300,8 +338,6 @@ extension ClusterTier {
                 try cluster.waitForSlaves()
                 for node in cluster.nodes {
                     let client = try node.connect()
-                    // The kinds prove themselves fast first.
-                    for id in 0..<40 { #expect(try client.value("SELECT v FROM d.t WHERE id = \(id)") == "\(id * 7)") }
                     try client.ok("TRUNCATE d.log")
                     var wanted: [String?] = []
                     var text = ""
