@@ -11,17 +11,17 @@ from collections.abc import Callable, Iterator
 
 from ScriptHarness.checks import CheckError
 
-from . import admin, apply, archive, breaks, ddl, direct, failures, housekeeping, imports, kills, logins, replay, scripts, variables
-from .testbed import ServerCrashError
+from . import admin, apply, archive, breaks, ddl, direct, failures, housekeeping, imports, kills, logins, replay, scripts, sessions, variables
+from .testbed import SETTINGS, ServerCrashError
 
 ORACLES: dict[str, Callable[[str, int], str]] = {
     "apply": apply.run, "replay": replay.run, "admin": admin.run, "breaks": breaks.run, "archive": archive.run, "import": imports.run,
     "direct": direct.run, "logins": logins.run, "housekeeping": housekeeping.run, "variables": variables.run, "ddl": ddl.run,
-    "failures": failures.run, "scripts": scripts.run}
+    "failures": failures.run, "scripts": scripts.run, "sessions": sessions.run}
 # In release 0.2.0, these seeds find a crash in a merged cascade (apply 7 and 2), and an upsert that is replayed onto other rows (replay 32).
 # After changing the generator, check that they still do.
 DEFAULT_SEEDS = {"apply": apply.FIXED_SEEDS, "replay": [32], "admin": [1], "breaks": [1], "archive": [1], "import": [1], "direct": [1],
-                 "logins": [1], "housekeeping": [1], "variables": [1], "ddl": [1], "failures": [1], "scripts": [1]}
+                 "logins": [1], "housekeeping": [1], "variables": [1], "ddl": [1], "failures": [1], "scripts": [1], "sessions": [1]}
 
 
 def parse_arguments() -> argparse.Namespace:
@@ -36,12 +36,13 @@ def parse_arguments() -> argparse.Namespace:
     mode.add_argument("--minutes", type=float, help="start fresh seeds for this long")
     mode.add_argument("--kills", type=int, help="measure the share of plain transactions that are replayed through this many kills of the master")
     mode.add_argument("--imports", type=int, nargs=2, metavar=("FIRST", "COUNT"), help="run the oracle import with this many seeds on one cluster")
+    parser.add_argument("--pool", type=int, metavar="SIZE", help="give each node a pool of this size, which other sessions keep full")
     parser.add_argument("--keep-going", action="store_true", help="continue after a failure")
     arguments = parser.parse_args()
     if unknown := set(arguments.oracles) - ORACLES.keys():
         parser.error(f"there is no oracle {', '.join(sorted(unknown))}")
-    if any(value is not None and value <= 0 for value in (arguments.minutes, arguments.kills)):
-        parser.error("--minutes and --kills must be positive")
+    if any(value is not None and value <= 0 for value in (arguments.minutes, arguments.kills, arguments.pool)):
+        parser.error("--minutes, --kills and --pool must be positive")
     return arguments
 
 
@@ -51,7 +52,7 @@ def plan(arguments: argparse.Namespace) -> Iterator[tuple[str, int]]:
         yield from ((name, seed) for name in oracles for seed in arguments.seed or DEFAULT_SEEDS[name])
         return
     # A seed changes little in the oracles admin, breaks, logins, housekeeping and variables, and archive is slow, so the others get most time.
-    cycle = [name for name in oracles if name in ("apply", "replay", "direct", "failures", "scripts")] * 7 + oracles
+    cycle = [name for name in oracles if name in ("apply", "replay", "direct", "failures", "scripts", "sessions")] * 7 + oracles
     deadline, turn = time.monotonic() + 60 * arguments.minutes, 0
     while time.monotonic() < deadline:
         yield cycle[turn % len(cycle)], random.randrange(1000, 1_000_000)
@@ -73,6 +74,8 @@ def main() -> int:
     arguments = parse_arguments()
     # An exception unwinds the blocks that stop the servers.
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
+    if arguments.pool:
+        SETTINGS["pool"] = {"connectionsMax": arguments.pool}
     if arguments.kills:
         return int(not attempt(f"{arguments.kills} kills", f"--kills {arguments.kills}", kills.run, arguments.kills))
     if arguments.imports:
@@ -80,9 +83,10 @@ def main() -> int:
         seeds = range(first, first + count)
         return int(not attempt(f"{count} imports", f"--imports {first} {count}", lambda binary, _: imports.run_many(binary, seeds), 0))
     failed, skipped = [], []
+    pool_option = f" --pool {arguments.pool}" if arguments.pool else ""
     for name, seed in plan(arguments):
         try:
-            is_clean = attempt(f"{name}, seed {seed}", f"{name} --seed {seed}", ORACLES[name], seed)
+            is_clean = attempt(f"{name}, seed {seed}", f"{name} --seed {seed}{pool_option}", ORACLES[name], seed)
         except ServerCrashError as error:
             print(f"SKIPPED {name}, seed {seed}: a plain server crashes too, at {error}", flush=True)
             skipped.append(f"{name} --seed {seed}")

@@ -125,7 +125,7 @@ class Client:
         self.socket = socket.socket(socket.AF_UNIX if isinstance(address, Path) else socket.AF_INET)
         self.socket.settimeout(seconds)
         self.input = self.socket.makefile("rb")
-        self.sequence, self.salt = 0, b""
+        self.sequence, self.salt, self.id = 0, b"", 0
         self.handles: dict[str, int] = {}
         try:
             self.socket.connect(str(address) if isinstance(address, Path) else address)
@@ -162,6 +162,10 @@ class Client:
     def ping(self) -> Reply:
         return self.request(b"\x0e")
 
+    def reset(self) -> Reply:
+        self.handles.clear()
+        return self.request(b"\x1f")
+
     def prepare(self, sql: str) -> Reply:
         try:
             self.send(b"\x16" + sql.encode(), 0)
@@ -185,12 +189,14 @@ class Client:
         greeting = self.receive()
         if greeting[0] == 255:
             raise LoginError(self.error(greeting))
-        rest = greeting[greeting.index(b"\0", 1) + 5:]
+        after_version = greeting.index(b"\0", 1) + 1
+        self.id, rest = int.from_bytes(greeting[after_version:after_version + 4], "little"), greeting[after_version + 4:]
         self.salt = rest[:8] + rest[27:39]
         header = struct.pack("<IIB23x", self.capabilities, 1 << 24, collation)
         self.authenticate(header + self.credentials(user, password, database), password, self.sequence)
 
     def change_user(self, user: str | bytes, password: str, database: str | bytes, collation: int) -> None:
+        self.handles.clear()
         self.authenticate(b"\x11" + self.credentials(user, password, database) + struct.pack("<H", collation), password, 0)
 
     def credentials(self, user: str | bytes, password: str, database: str | bytes) -> bytes:

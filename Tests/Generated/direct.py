@@ -1,20 +1,18 @@
 """The oracle `direct`: the same sessions must get the same replies and leave the same rows with `session.directPath` on and off."""
 
 import re
-import urllib.request
 from dataclasses import dataclass
 from random import Random
 from string import ascii_lowercase
 
 from ScriptHarness.checks import CheckError, require
-from ScriptHarness.cluster import Node
 
 from .bundles import Bundler
 from .client import Client, Reply
 from .contents import Contents, read_contents
 from .renaming import CLOCK, Renaming
 from .schema import Profile, Schema, SchemaGenerator
-from .testbed import SETTINGS, Testbed, connect, create, database_socket, testbed
+from .testbed import SETTINGS, Testbed, connect, create, database_socket, metric, testbed
 from .workload import Channel, Step, WorkloadGenerator
 
 SCRIPTS, STEPS_MIN = 6, 70
@@ -67,19 +65,12 @@ def play(bed: Testbed, script: Script) -> Outcome:
         return Outcome(replies, read_contents(client, script.database, with_sequences=False))
 
 
-def direct_count(node: Node) -> int:
-    with urllib.request.urlopen(f"http://{node.host}:{node.port + 200}/metrics", timeout=60) as response:
-        found = re.search(r"^ddbnode_direct_statements_total (\d+)", response.read().decode(), re.MULTILINE)
-    require(found, f"node {node.number} does not count direct statements")
-    return int(found[1]) if found else 0
-
-
 def play_all(binary: str, scripts: list[Script], is_direct: bool) -> tuple[list[Outcome], list[int]]:
     """Returns the outcomes, and the numbers of direct statements on the master and on the slave."""
     with testbed(binary, {"session": SETTINGS["session"] | {"directPath": is_direct}}) as bed:
         outcomes = [play(bed, script) for script in scripts]
         bed.catch_up()
-        return outcomes, [direct_count(node) for node in (bed.master(), bed.slaves()[0])]
+        return outcomes, [metric(node, "ddbnode_direct_statements_total") for node in (bed.master(), bed.slaves()[0])]
 
 
 def masked(reply: Reply) -> str:

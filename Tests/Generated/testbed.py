@@ -2,9 +2,12 @@
 
 import contextlib
 import getpass
+import re
 import signal
 import time
+import urllib.request
 from collections.abc import Collection, Iterator, Sequence
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -15,6 +18,7 @@ from ScriptHarness.processes import spawn, stop
 from ScriptHarness.server import install_database, server_command
 
 from .client import Client, Reply
+from .crowd import Crowd
 
 # The node refuses nondeterministic DDL with this error, which is a legal outcome.
 NOT_REPEATABLE = 1235
@@ -42,6 +46,13 @@ def connect(node: Node, database: str = "") -> Client:
 
 def database_socket(node: Node) -> Path:
     return node.data / "mariadb.sock"
+
+
+def metric(node: Node, name: str) -> int:
+    with urllib.request.urlopen(f"http://{node.host}:{node.port + 200}/metrics", timeout=60) as response:
+        found = re.search(rf"^{name} (\d+)", response.read().decode(), re.MULTILINE)
+    require(found, f"node {node.number} has no metric {name}")
+    return int(found[1]) if found else 0
 
 
 def crash_report(log: Path) -> str:
@@ -160,10 +171,23 @@ class Testbed:
 
 
 @contextlib.contextmanager
+def crowded(bed: Testbed) -> Iterator[None]:
+    """With --pool, other sessions use each node's whole pool, so that those of the oracle are parked."""
+    if "pool" not in SETTINGS:
+        yield
+        return
+    with Crowd([partial(connect, node) for node in bed.nodes], SETTINGS["pool"]["connectionsMax"]):
+        yield
+        counts = [metric(node, "ddbnode_sessions_parked_total") for node in bed.nodes if node.is_running]
+    print(f"  the nodes have parked {counts} sessions since their last start", flush=True)
+
+
+@contextlib.contextmanager
 def testbed(binary: str, settings: dict[str, Any] | None = None) -> Iterator[Testbed]:
     with cluster(SETTINGS | (settings or {})) as nodes:
         bed = Testbed(binary, nodes)
-        yield bed
+        with crowded(bed):
+            yield bed
         bed.require_no_report()
 
 

@@ -179,7 +179,8 @@ def literal(value: str) -> str:
 
 def run(binary: str, _: int) -> str:
     sizes = {"innodb_buffer_pool_size": "64M", "innodb_log_file_size": "32M", "max_user_connections": "1000"}
-    settings = {"authentication": "accounts", "cluster": {"secret": "the secret of these nodes"}, "loops": 2,
+    # A server gives its table cache the open files that its connections leave, so it must not have many more of those than a stock one.
+    settings = {"authentication": "accounts", "cluster": {"secret": "the secret of these nodes"}, "loops": 2, "pool": {"connectionsMax": 256},
                 "defaults": {"database": {"options": sizes}}}
     with cluster(settings) as nodes:
         create_operator(nodes.add(binary))
