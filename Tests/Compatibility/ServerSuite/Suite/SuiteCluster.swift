@@ -8,7 +8,7 @@ final class SuiteCluster {
     /// What both sides' servers are given: short waits for locks, since nobody else would let go of one.
     static let settings = [
         ServerSetting(name: "innodb-buffer-pool-size", value: "128M"), ServerSetting(name: "lock-wait-timeout", value: "2"),
-        ServerSetting(name: "innodb-lock-wait-timeout", value: "2"),
+        ServerSetting(name: "innodb-lock-wait-timeout", value: "2"), ServerSetting(name: "max-prepared-stmt-count", value: "16382"),
     ]
     private static let statementMs = 30_000
 
