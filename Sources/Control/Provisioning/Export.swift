@@ -128,7 +128,9 @@ package struct Export {
 
     /// Later lines override earlier ones, as on the node.
     private func optionLines(_ options: [ServerSetting], _ files: ExportedFiles) throws -> [String] {
+        let preparedMax: Int = PreparedStatementLimits.serverMax(connectionsMax: settings.pool.connectionsMax)
         let limits: [ServerSetting] = [
+            ServerSetting(name: "max_prepared_stmt_count", value: "\(preparedMax)"),
             ServerSetting(name: "max_connections", value: "\(settings.limits.connectionsMax)"),
             ServerSetting(name: "bind_address", value: "127.0.0.1"),
         ]

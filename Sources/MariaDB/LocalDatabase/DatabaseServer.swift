@@ -132,8 +132,7 @@ import TLS
         options.rollsBackWaitingCommits = start.rollsBackWaitingCommits
         options.program = settings.database.serverProgramPath
         options.installProgram = settings.database.installProgramPath
-        // Each connection caches prepared statements. The first term is MariaDB's default.
-        let preparedMax: Int = 16_382 + PoolLimits.cachedStatementsMax * settings.pool.connectionsMax
+        let preparedMax: Int = PreparedStatementLimits.serverMax(connectionsMax: settings.pool.connectionsMax)
         options.operatorSettings =
             [ServerSetting(name: "max-prepared-stmt-count", value: "\(preparedMax)")]
             + settings.database.options.map { ServerSetting(name: $0.name, value: $0.value) }

@@ -64,7 +64,8 @@ struct PreparedStatementCache {
         useCounter += 1
         let same: Int? = index(of: statement.key)
         entries.append((statement.key.hash, useCounter, statement))
-        let oldest: Int? = entries.count > PoolLimits.cachedStatementsMax ? entries.indices.min { entries[$0].used < entries[$1].used } : nil
+        let oldest: Int? =
+            entries.count > PreparedStatementLimits.cachedPerConnection ? entries.indices.min { entries[$0].used < entries[$1].used } : nil
         return (same ?? oldest).map { entries.remove(at: $0).statement }
     }
 }

@@ -13,9 +13,6 @@ package enum PoolError: Error, Sendable {
 
 /// The limits and timeouts of a pool.
 package struct PoolLimits: Sendable {
-    /// The number of prepared statements that each connection keeps.
-    package static let cachedStatementsMax: Int = 64
-
     package var connectionsMax: Int
     package var idleTimeoutMs: Int
     package var waitersMax: Int

@@ -102,7 +102,8 @@ extension StatementParser {
                 var statement = try parseStatement(in: text, dynamicSQLMode)
                 let isReading = !statement.sessionFacts.isDisjoint(with: [.readsLastSequenceValue, .readsDiagnostics])
                 statement.dynamicReads = isReading ? EarlierValues(text, statement, mode: dynamicSQLMode) : nil
-                statement.dynamicStatement = DynamicStatement(text, statement, mode: dynamicSQLMode)
+                let identifiers: Set<String>? = SessionFunctions.identifiers(in: text, mode: dynamicSQLMode)
+                statement.dynamicStatement = DynamicStatement(text, identifiers: identifiers, killTargetRange: statement.killTargetRange)
                 return statement
             }
         }

@@ -7,10 +7,10 @@ package struct DynamicStatement: Sendable, Equatable {
     /// The `[QUERY | CONNECTION] number` of a KILL.
     package let killTarget: [UInt8]?
 
-    /// Returns nil if the text has too many names.
-    init?(_ sql: [UInt8], _ kind: Classification, mode: LexicalMode) {
-        guard let found = SessionFunctions.identifiers(in: sql, mode: mode), found.count <= Self.identifiersMax else { return nil }
-        identifiers = found
-        killTarget = kind.killTargetRange.flatMap { $0.isEmpty ? nil : Array(sql[$0]) }
+    /// Returns nil if the names are unknown, or too many.
+    init?(_ sql: [UInt8], identifiers: Set<String>?, killTargetRange: Range<Int>?) {
+        guard let identifiers, identifiers.count <= Self.identifiersMax else { return nil }
+        self.identifiers = identifiers
+        killTarget = killTargetRange.flatMap { $0.isEmpty ? nil : Array(sql[$0]) }
     }
 }
