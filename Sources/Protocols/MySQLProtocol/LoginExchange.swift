@@ -45,7 +45,10 @@ package struct LoginExchange: Sendable {
 
     /// The fields of a COM_CHANGE_USER without a database, in `utf8mb4_general_ci`. The server answers with a challenge.
     package static func changeUserPayload(user: String) -> [UInt8] {
-        let (noResponse, noDatabase, collation, noAttributes): ([UInt8], [UInt8], [UInt8], [UInt8]) = ([0], [0], [45, 0], [0])
+        let noResponse: [UInt8] = [0]
+        let noDatabase: [UInt8] = [0]
+        let collation: [UInt8] = [45, 0]
+        let noAttributes: [UInt8] = [0]
         return [Array(user.utf8), [0], noResponse, noDatabase, collation, Array(unknownPlugin.utf8), [0], noAttributes].flatMap(\.self)
     }
 

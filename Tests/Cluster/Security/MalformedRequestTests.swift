@@ -100,7 +100,7 @@ extension LongTier {
                 let asked = {
                     try Int(node.root("SELECT COUNT(*) FROM information_schema.processlist WHERE user LIKE 'unauth%' OR user = 'app'")) ?? 0
                 }
-                if hasAccount { try waitUntil("the database asks them") { try asked() > 0 } }
+                try waitUntil("one is challenged") { try hasAccount ? asked() > 0 : stalled.contains(where: Self.hasPacketAfterGreeting) }
                 let took = try timed {
                     try boss.ok("CREATE DATABASE d")
                     _ = try Driver(node, user: "open")
@@ -213,6 +213,11 @@ extension LongTier {
         }
 
         /// Logs in and sends that; the connection is the caller's.
+        private static func hasPacketAfterGreeting(_ client: Int32) -> Bool {
+            var bytes = [UInt8](repeating: 0, count: 1024)
+            return recv(client, &bytes, bytes.count, Int32(MSG_PEEK | MSG_DONTWAIT)) > 4 + Int(bytes[0])
+        }
+
         private static func open(_ path: String, _ requests: [UInt8]) throws -> Int32 {
             let login = response.payload
             return try connect(path, [UInt8(login.count), 0, 0, 1] + login + requests)

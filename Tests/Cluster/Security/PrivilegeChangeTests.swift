@@ -3,7 +3,7 @@ import Synchronization
 import Testing
 
 extension LongTier {
-    /// What accounts may do reaches whoever logs in later, and whoever did before.
+    /// A change of privileges reaches both later logins and open sessions.
     @Suite struct PrivilegeChangeTests {
         private static let made = [
             "CREATE DATABASE d", "CREATE TABLE d.t (v INT)", "INSERT INTO d.t VALUES (1)", "CREATE USER u@localhost IDENTIFIED BY 'p'",

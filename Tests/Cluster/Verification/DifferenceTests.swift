@@ -68,6 +68,18 @@ extension ClusterTier {
             }
         }
 
+        @Test func `a slave rebuilds if it fails at a bulk change while a later one waits`() throws {
+            let tables = ["first", "second"]
+            try Cluster.runWithSchema(tables.map { "CREATE TABLE \($0) SELECT seq AS n FROM seq_1_to_2000" }) { cluster in
+                try cluster.waitForSlaves()
+                try waitUntilWell(cluster)
+                try cluster.slave(1).root("SET sql_log_bin = 0; DELETE FROM d.first WHERE n = 2000")
+                let client = try cluster.master.connect()
+                for table in tables { try client.ok("DELETE FROM d.\(table)") }
+                try waitUntil("the slave has the later change", within: 90) { (try? cluster.slave(1).root("SELECT COUNT(*) FROM d.second")) == "0" }
+            }
+        }
+
         @Test func `a table is compared once its definition is equal again`() throws {
             try Cluster.runWithSchema(Self.schema) { cluster in
                 try cluster.waitForSlaves()

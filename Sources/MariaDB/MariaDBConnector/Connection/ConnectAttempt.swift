@@ -109,7 +109,8 @@ package final class ConnectAttempt {
             if target.keepsAccountLimits {
                 connection.query("SELECT CURRENT_USER(), CURRENT_ROLE() LIMIT 1") { [weak connection] in
                     if let connection, let row = (try? $0.get())?.rows.first {
-                        (connection.login.currentUser, connection.login.role) = (row[0], row[1])
+                        connection.login.currentUser = row[0]
+                        connection.login.role = row[1]
                     }
                 }
                 // The setup of a reused connection would count toward an hourly limit.

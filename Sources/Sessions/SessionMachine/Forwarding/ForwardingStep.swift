@@ -109,7 +109,10 @@ struct ReplayProgress {
         case .database(let name): database = name
         case .setting(_, let version): settingsVersion = version
         case .consistency(let level): isLinearizable = level == .linearizable
-        case .reset: (settingsVersion, isLinearizable, isAutocommitOff) = (0, false, false)
+        case .reset:
+            settingsVersion = 0
+            isLinearizable = false
+            isAutocommitOff = false
         case .login, .identity, .transactionID, .commitID, .beginSnapshot, .statement, .closeCursor, .outcome, .checkNames: break
         }
     }

@@ -26,8 +26,10 @@ struct DiagnosticsOrigin {
         lastStatement = place
         if setsFoundRows || isOverwritten { lastQuery = place }
         isOverwritten = false
-        guard !hadConditions else { return (conditions, areConditionsCopied) = (place, false) }
-        if conditions != nil, usedTable() { (conditions, areConditionsCopied) = (nil, false) }
+        let replacesConditions: Bool = hadConditions || conditions != nil && usedTable()
+        guard replacesConditions else { return }
+        conditions = hadConditions ? place : nil
+        areConditionsCopied = false
     }
 
     /// The node has read the counts from one connection, and will give them to the next.
@@ -43,8 +45,14 @@ struct DiagnosticsOrigin {
     ///   - place: the connection that would answer.
     ///   - hadConditions: whether the last reply was an error or had warnings. Without conditions, every connection gives the same answer.
     func missingCounts(at place: Place, hadConditions: Bool) -> EarlierCounts {
-        let missing: EarlierCounts = lastQuery ?? place == place ? [] : .foundRows
-        guard lastStatement ?? place != place else { return conditions ?? place == place ? missing : missing.union(.conditions) }
-        return missing.union(hadConditions || conditions != nil ? [.rowCount, .conditions] : .rowCount)
+        func isElsewhere(_ origin: Place?) -> Bool { origin != nil && origin != place }
+        var missing: EarlierCounts = []
+        if isElsewhere(lastQuery) { missing.insert(.foundRows) }
+        if isElsewhere(conditions) { missing.insert(.conditions) }
+        if isElsewhere(lastStatement) {
+            missing.insert(.rowCount)
+            if hadConditions || conditions != nil { missing.insert(.conditions) }
+        }
+        return missing
     }
 }

@@ -27,6 +27,12 @@ struct ConnectionIDSwitch {
             || !kind.sessionFacts.isDisjoint(with: [.readsConnectionID, .temporaryTable, .executesPrepared]) || kind.classes.contains(.opaque)
     }
 
+    /// Whether the statement compares the function's value with the server's own IDs.
+    private static func comparesID(_ kind: Classification, reaching reach: SchemaTraits) -> Bool {
+        let comparesInText: Bool = !reach.contains(.readsConnectionID) && !kind.sessionFacts.isDisjoint(with: [.listsProcesses, .readsNamedLocks])
+        return reach.contains(.comparesConnectionID) || comparesInText
+    }
+
     /// Calls `done` with an error if the statement must not run.
     func prepare(for kind: Classification, reaching reach: SchemaTraits, done: @escaping (ReplyError?) -> Void) {
         let connection: MariaDBConnection = lease.connection
@@ -42,14 +48,11 @@ struct ConnectionIDSwitch {
         let mayHaveTables: Bool = scope.localPins.contains(.temporaryTables) || connections.hasReachedTemporaryTable
         let createsTable: Bool = reach.contains(.createsTemporaryTable) || !kind.sessionFacts.isDisjoint(with: [.temporaryTable, .executesPrepared])
         guard isRead || createsTable && !mayHaveTables else { return done(nil) }
+        // The value cannot change after a temporary table, so it must then suit every definition that the session may reach later.
         let compares: Bool =
-            isRead
-            ? reach.contains(.comparesConnectionID)
-                || !reach.contains(.readsConnectionID) && !kind.sessionFacts.isDisjoint(with: [.listsProcesses, .readsNamedLocks])
-            : scope.environment.sharedState.schema.traits.contains(.comparesConnectionID)
-        let (present, wanted): (UInt, UInt) = (
-            connection.session.pseudoThreadID ?? connection.connectionID, compares ? connection.connectionID : UInt(id.rawValue)
-        )
+            isRead ? Self.comparesID(kind, reaching: reach) : scope.environment.sharedState.schema.traits.contains(.comparesConnectionID)
+        let present: UInt = connection.session.pseudoThreadID ?? connection.connectionID
+        let wanted: UInt = compares ? connection.connectionID : UInt(id.rawValue)
         guard wanted != present else { return done(nil) }
         guard !mayHaveTables else { return done(Self.conflict) }
         StateReader(scope: scope, lease: lease).saveRowCount()

@@ -33,7 +33,7 @@ struct LocalStatement {
     var unpinSQL: String?
     /// Whether it is a CALL of a routine that can leave no state without the server reporting it.
     var leavesNoState = false
-    /// Those of `ReachCache.traits` that the statement's functions, triggers and views have. It is nil until the schema has been asked.
+    /// What the statement's functions, triggers and views do with the session. It is nil until the schema has been asked.
     var reach: SchemaTraits?
 
     init(_ statement: Statement, replies: any ReplySink, done: @escaping (ExecutionOutcome) -> Void) {

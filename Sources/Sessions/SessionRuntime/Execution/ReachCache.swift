@@ -27,7 +27,8 @@ struct ReachCache {
         var current: [UInt8]? = database
         if case .execution(let values) = statement.form { current = values.database }
         let hash: UInt64 = (current ?? []).withUnsafeBytes { Digests.xxh3($0, seed: statement.classification.shapeHash) }
-        let (index, generation): (Int, UInt64) = (Int(hash % UInt64(Self.slotCount)), schema.generation)
+        let index: Int = Int(hash % UInt64(Self.slotCount))
+        let generation: UInt64 = schema.generation
         // The shape does not show the text of dynamic SQL.
         let isCached: Bool = statement.classification.dynamicStatement == nil
         if isCached, let known = slots[index], known.hash == hash, known.generation == generation { return known.traits }

@@ -12,7 +12,8 @@ final class SessionAccount {
 
     var change: WatchedAccount.Change? {
         guard let account else { return nil }
-        if case let current = generation.value, current != checked.generation { checked = (current, account.change(since: loginGeneration)) }
+        let current: UInt64 = generation.value
+        if current != checked.generation { checked = (current, account.change(since: loginGeneration)) }
         return checked.change
     }
 

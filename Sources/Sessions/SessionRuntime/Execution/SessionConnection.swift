@@ -114,9 +114,11 @@ final class SessionConnection {
     private func adopt(_ connection: MariaDBConnection) {
         owned = connection
         account.loggedIn(connection.login)
-        (ownedSinceMs, databaseGeneration) = (EventLoop.nowMs(), environment.databaseGeneration)
+        ownedSinceMs = EventLoop.nowMs()
+        databaseGeneration = environment.databaseGeneration
         variableDefaults = environment.defaults.variableDefaults
-        (isOwnIDKnown, hasReachedTemporaryTable) = (false, false)
+        isOwnIDKnown = false
+        hasReachedTemporaryTable = false
         connection.onLostWhileIdle = { [weak self, unowned connection] in
             connection.discard()
             self?.dropIfUnusable()
@@ -369,8 +371,9 @@ final class SessionConnection {
 
     /// Whether a reset of the connection would leave nothing that the node does not know of. A role outlasts a reset.
     var canBeReset: Bool {
+        guard environment.role == .master, let usableConnection, usableConnection.transaction == nil else { return false }
         let mayHaveRole: Bool = scope.localState.mayHaveRoutineState && environment.sharedState.schema.traits.contains(.takesLockOrRole)
-        return environment.role == .master && usableConnection?.transaction == nil && usableConnection != nil && !mayHaveRole
+        return !mayHaveRole
     }
 
     /// - Parameter keepsConnection: the connection also stays if the session keeps a login that it cannot repeat.

@@ -577,7 +577,8 @@ struct StatementRunner {
             var again = statement
             again.mayRetry = false
             again.hasPassedFailoverChecks = false
-            (again.countsReadByRoutines, again.reach) = (nil, nil)
+            again.countsReadByRoutines = nil
+            again.reach = nil
             if error.number != DatabaseError.closed.number { again.options.isRepetition = true }
             return executor.run(again)
         }

@@ -9,7 +9,8 @@ final class ConnectionReclaimer {
     /// The time in which every waiting session should get its turn.
     private static let roundMs: Int = 500
     /// A connection cannot move to another loop, whose waiters therefore first get those of its own sessions, or of long idle ones.
-    private static let otherLoopWaitMs: Int = 20, longIdleMs: Int = 100
+    private static let otherLoopWaitMs: Int = 20
+    private static let longIdleMs: Int = 100
     /// A session loses its warnings only if no other has been parked for this long.
     private static let lossWaitMs: Int = 50
 
@@ -37,15 +38,24 @@ final class ConnectionReclaimer {
 
     private func reclaim() {
         parkingSessions.formIntersection(environment.connectionOwners)
-        guard pool.hasSlotShortage else { return (timer, shortageBeganMs, environment.onConnectionUnused) = (nil, nil, nil) }
+        guard pool.hasSlotShortage else { return shortageEnded() }
         let nowMs: Int = EventLoop.nowMs()
-        if shortageBeganMs == nil { (shortageBeganMs, lastProgressMs) = (nowMs, nowMs) }
+        if shortageBeganMs == nil {
+            shortageBeganMs = nowMs
+            lastProgressMs = nowMs
+        }
         let count: Int = wantedCount
         let chosen: ArraySlice<UInt64> = count > 0 ? candidates(nowMs: nowMs).prefix(count) : []
         for number in chosen { park(number) }
         // A busy session is between two requests only for a moment.
         environment.onConnectionUnused = chosen.count < count ? { [self] in offer($0) } : nil
         schedule(afterMs: Self.pollMs)
+    }
+
+    private func shortageEnded() {
+        timer = nil
+        shortageBeganMs = nil
+        environment.onConnectionUnused = nil
     }
 
     private func candidates(nowMs: Int) -> [UInt64] {
@@ -61,9 +71,10 @@ final class ConnectionReclaimer {
 
     /// Returns nil unless the session may be parked now.
     private func cost(of session: ConnectionUpkeep, turnMs: Int, nowMs: Int) -> SessionParking.Cost? {
-        let helps: Bool =
-            pool.hasBlockedWaiters || nowMs - session.lastActiveAtMs >= Self.longIdleMs || nowMs - (shortageBeganMs ?? nowMs) >= Self.otherLoopWaitMs
-        guard helps, let cost = session.parkingCost(ifOwnerSinceMs: nowMs - turnMs) else { return nil }
+        let idleMs: Int = nowMs - session.lastActiveAtMs
+        let shortageMs: Int = nowMs - (shortageBeganMs ?? nowMs)
+        let isWanted: Bool = pool.hasBlockedWaiters || idleMs >= Self.longIdleMs || shortageMs >= Self.otherLoopWaitMs
+        guard isWanted, let cost = session.parkingCost(ifOwnerSinceMs: nowMs - turnMs) else { return nil }
         return cost == .none || nowMs - lastProgressMs >= Self.lossWaitMs ? cost : nil
     }
 

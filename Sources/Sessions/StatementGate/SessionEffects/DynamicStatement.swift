@@ -1,4 +1,4 @@
-/// What the node must know of the text that an `EXECUTE` runs.
+/// Describes the text that an `EXECUTE` runs.
 package struct DynamicStatement: Sendable, Equatable {
     /// A session keeps one of these for each of its prepared statements.
     private static let identifiersMax: Int = 500
