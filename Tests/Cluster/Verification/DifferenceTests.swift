@@ -69,13 +69,14 @@ extension ClusterTier {
         }
 
         @Test func `a slave rebuilds if it fails at a bulk change while a later one waits`() throws {
-            let tables = ["first", "second"]
-            try Cluster.runWithSchema(tables.map { "CREATE TABLE \($0) SELECT seq AS n FROM seq_1_to_2000" }) { cluster in
+            let schema = ["first", "second"].map { "CREATE TABLE \($0) (n INT PRIMARY KEY) SELECT seq AS n FROM seq_1_to_4000" }
+            try Cluster.runWithSchema(schema) { cluster in
                 try cluster.waitForSlaves()
                 try waitUntilWell(cluster)
-                try cluster.slave(1).root("SET sql_log_bin = 0; DELETE FROM d.first WHERE n = 2000")
+                try cluster.slave(1).root("SET sql_log_bin = 0; DELETE FROM d.first WHERE n = 4000")
                 let client = try cluster.master.connect()
-                for table in tables { try client.ok("DELETE FROM d.\(table)") }
+                // The approval of the first change covers the second, until the database asks for that one again.
+                for rows in ["first WHERE n <= 2000", "first", "second"] { try client.ok("DELETE FROM d.\(rows)") }
                 try waitUntil("the slave has the later change", within: 90) { (try? cluster.slave(1).root("SELECT COUNT(*) FROM d.second")) == "0" }
             }
         }
