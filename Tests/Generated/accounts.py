@@ -11,6 +11,11 @@ PASSWORD = "a password"
 OPTIONS = {"plugin_load_add": "auth_ed25519"}
 OPERATOR = [f"CREATE USER operator IDENTIFIED BY '{PASSWORD}'", "GRANT ALL ON *.* TO operator WITH GRANT OPTION"]
 ACCESS_DENIED, TABLE_DENIED, ACCOUNT_LOCKED, CONNECTION_KILLED, ONLY_THE_NODE = 1045, 1142, 4151, 1927, 1227
+KILLS = [
+    "EXECUTE IMMEDIATE CONCAT('KILL ', {})", "PREPARE k FROM 'KILL CONNECTION {}'; EXECUTE k", "EXECUTE IMMEDIATE 'KILL ?' USING {}",
+    "PREPARE k FROM 'KILL ?'; EXECUTE k USING {}", "KILL CONNECTION ({})", "KILL (SELECT {})", "KILL 1 + {} - 1",
+    "SET STATEMENT lock_wait_timeout = 5 FOR KILL {}",
+]
 READ = "SELECT COUNT(*) FROM changes.t"
 
 
@@ -104,12 +109,14 @@ def check_connection_id(scene: Scene) -> None:
         error = client.run(f"CALL ddbnode.set_connection_id(1, {token})").error
         require(error == ONLY_THE_NODE, f"a client that sets its ID with the token {token} gets {error}")
     require(client.run(f"DO 1; KILL {client.id}; SELECT 1").error == CONNECTION_KILLED, "KILL in a request does not find its own session")
-    for form in ("EXECUTE IMMEDIATE CONCAT('KILL ', {})", "PREPARE k FROM 'KILL CONNECTION {}'; EXECUTE k"):
+    for form in KILLS:
         killer, victim = scene.session("member"), scene.session("member", "DO GET_LOCK('victim', 10)")
         for harmless in (f"IF 0 THEN {form}; END IF", "PREPARE k FROM 'KILL {}'", "PREPARE k FROM 'SELECT missing'", "EXECUTE k"):
             killer.run(harmless.format(victim.id))
+        killer.rows(READ)
         victim.rows("SELECT 1")
         require(not (reply := killer.run(form.format(victim.id))).error, f"{form} gets {reply}")
+        require(str(victim.id) not in str(conditions := killer.rows("SHOW WARNINGS")), f"{form} leaves {conditions}")
         require(killer.value("SELECT GET_LOCK('victim', 10)") == "1", f"{form} has not ended the session")
         killer.close()
 

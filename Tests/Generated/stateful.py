@@ -59,6 +59,7 @@ PLAIN = [
     "SHOW WARNINGS", "SHOW ERRORS", "SHOW COUNT(*) WARNINGS", "SELECT 1",
     "SELECT SQL_CALC_FOUND_ROWS id FROM items WHERE id > {v} ORDER BY id LIMIT 1", "SELECT id / 0 FROM items WHERE id < {v}",
     "SELECT missing FROM items", "SELECT FOUND_ROWS(), ROW_COUNT()", "INSERT INTO log (seen) VALUES ('{who}')", "SELECT CONNECTION_ID() = {id}",
+    "SELECT `connection_id`() = {id}",
     "SET NAMES latin1", "SET ROLE clerk", "SELECT CURRENT_ROLE(), DATABASE(), @@character_set_client",
 ]
 DYNAMIC = ["EXECUTE IMMEDIATE '{text}'", "PREPARE p FROM '{text}'; EXECUTE p; DROP PREPARE p"]

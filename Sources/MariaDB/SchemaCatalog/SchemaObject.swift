@@ -142,7 +142,7 @@ package struct SchemaObject: Sendable {
         // The server would open a view's tables to list its columns, and it logs a TRUNCATE when it first opens a MEMORY table.
         let skipped: [String] = tables.filter { $0.type == "VIEW" }.map { Quoting.stringLiteral($0.name.database + "\0" + $0.name.name) }
         let isTable: String = "BINARY CONCAT(TABLE_SCHEMA, x'00', TABLE_NAME) NOT IN (\((skipped + ["''"]).joined(separator: ", ")))"
-        let readsSession: String = "(COLUMN_DEFAULT LIKE '%val(`%' OR COLUMN_DEFAULT LIKE '%connection_id()%')"
+        let readsSession: String = "(COLUMN_DEFAULT LIKE '%val(`%' OR COLUMN_DEFAULT LIKE '%connection_id()%' OR COLUMN_DEFAULT LIKE '%:=%')"
         let defaults: String = TableQuery.columnsSQL(where: "\(condition(scope)) AND \(isTable) AND \(readsSession)")
         return tables.isEmpty ? [] : [triggers, defaults] + (skipped.isEmpty ? [] : [views])
     }
@@ -165,6 +165,7 @@ package struct SchemaObject: Sendable {
                 object.mentions.append(Mentions(definition: column.defaultExpression, in: table.name.database))
                 if column.defaultExpression.contains("lastval(") { object.traits.insert(.readsLastValue) }
                 if column.defaultExpression.contains("connection_id()") { object.traits.insert(.readsConnectionID) }
+                if column.defaultExpression.contains(":=") { object.traits.insert(.assignsVariable) }
                 if column.defaultExpression.contains("nextval(") { object.drawingColumns.append(column) }
             }
             if !object.drawingColumns.isEmpty { object.traits.insert(.drawsByDefault) }

@@ -4,15 +4,28 @@ import ClusterModel
 import MariaDBConnector
 import PeerProtocol
 import SessionMachine
+import StatementGate
 
 /// Carries out KILL and `.kill`. It uses no connection of the client pool, because all of those may be busy when a kill is needed.
 struct SessionKiller {
     typealias Completion = (ReplyError?) -> Void
 
+    /// ER_NO_SUCH_THREAD
+    private static let unknownThreadNumber: UInt32 = 1094
+
     let scope: SessionScope
 
     private var environment: SessionEnvironment { scope.environment }
     private var identity: ClientIdentity { scope.identity }
+
+    /// The database evaluates a KILL's argument, but does not know the IDs of sessions. Returns the target if its error names such an ID.
+    static func target(of kind: Classification, refusedWith error: DatabaseError) -> [UInt8]? {
+        let kills: SessionFacts = kind.sessionFacts.intersection([.killsConnection, .killsQuery])
+        let isOneStatement: Bool = !kind.hasCompoundStatement && (kind.isKill || kind.dynamicStatement != nil)
+        guard error.number == unknownThreadNumber, isOneStatement, kills == .killsConnection || kills == .killsQuery else { return nil }
+        guard let id = error.messageText.firstMatch(of: #/\d+/#).flatMap({ UInt32($0.output) }), SessionID(id) != nil else { return nil }
+        return Array("\(kills == .killsQuery ? "QUERY " : "")\(id)".utf8)
+    }
 
     /// - Parameters:
     ///   - target: the text after KILL.

@@ -117,6 +117,12 @@ extension ClusterTier {
                     try owner.run("DO 1")
                     #expect(try session.run(question) == [answer], "\(statements)")
                 }
+                let session = try Driver(node)
+                try session.run("SET @p = POINT(1, 2)")
+                for _ in 0..<3 { try Driver(node).run("DO 1") }
+                try owner.run("DO 1")
+                // A string would allow arithmetic.
+                try session.refused(4078, "SELECT @p + 1")
             }
         }
 

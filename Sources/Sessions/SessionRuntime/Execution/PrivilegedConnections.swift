@@ -181,9 +181,9 @@ final class PrivilegedConnections {
     /// Sets the session's own connection aside. Returns a copy of the statement that restores that connection when it ends.
     private func parkOwnConnection(for statement: LocalStatement, switchingTo other: ParkedConnection? = nil) -> LocalStatement {
         connections.parkedLexicalMode = connections.lexicalMode
-        // The statement would have replaced the session's warnings, as any use of a table does. The subquery does not run, so `FOUND_ROWS()` stays.
+        // The statement would have replaced the session's warnings.
         if statement.statement.usesTable, scope.state.hasLocalConditions {
-            connections.owned?.query("DO 0 AND (SELECT 1 FROM information_schema.ENGINES LIMIT 1)") { _ in }
+            connections.owned?.query(SessionConnection.clearConditionsSQL) { _ in }
         }
         parkedOwnConnection = swapPinnedConnection(for: other)
         return statement.withCompletionStep { [self] in

@@ -10,6 +10,9 @@ import StatementGate
 
 /// Owns the database connection of a session, from its first statement until it ends or is parked.
 final class SessionConnection {
+    /// Any use of a table clears the warnings. The subquery does not run, so `FOUND_ROWS()` stays.
+    static let clearConditionsSQL: String = "DO 0 AND (SELECT 1 FROM information_schema.ENGINES LIMIT 1)"
+
     /// It stays after it has broken, if the session had state in it, until a statement reports the loss.
     private(set) var owned: MariaDBConnection? { didSet { if owned !== oldValue { ownedChanged() } } }
     private(set) var ownedSinceMs: Int = 0

@@ -45,9 +45,6 @@ struct StatementRunner {
                 }
             }
         }
-        if let target = statement.classification.dynamicStatement?.killTarget, statement.statement.form.executesStatement {
-            return kill(target, statement, lease)
-        }
         guard environment.role == .master else { return prepareBinlogAndExecute(statement, lease) }
         if let text = statement.classification.dynamicText { return resolveDynamicSQL(text, statement, lease) }
         let recorder: DDLRecorder = DDLRecorder(environment: environment)
@@ -98,14 +95,13 @@ struct StatementRunner {
         }
     }
 
-    /// The database does not know the IDs of sessions, so it gets an empty statement in place of a KILL in dynamic SQL.
+    /// Does what the database could not. An empty statement then gives the reply, and clears the database's error.
     private func kill(_ target: [UInt8], _ statement: LocalStatement, _ lease: ConnectionLease) {
         SessionKiller(scope: scope).kill(target, own: lease.connection.connectionID) { error in
             guard lease.isActive else { return }
             if let error { return refuse(statement, error) }
-            var empty: LocalStatement = statement
-            empty.statement = Statement(Array("DO 0".utf8), Classification())
-            executeUnlessCancelled(empty, lease)
+            let empty: Statement = Statement(Array(SessionConnection.clearConditionsSQL.utf8), Classification())
+            executeUnlessCancelled(LocalStatement(empty, replies: statement.replies, done: statement.onOutcome), lease)
         }
     }
 
@@ -358,6 +354,9 @@ struct StatementRunner {
         {
             let message = "in the character set \(name) the node can't tell where names end, so the session was set back to utf8mb4; use utf8mb4"
             return failAfterExecution(statement, ReplyError(.unknownStatement, message), stream, lease)
+        }
+        if case .failure(let error) = end, let target = SessionKiller.target(of: statement.classification, refusedWith: error) {
+            return kill(target, statement, lease)
         }
         // The node's own queries follow, and a client that leaves need not wait for them.
         lease.mayCommit = false

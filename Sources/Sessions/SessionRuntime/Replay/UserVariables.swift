@@ -28,7 +28,9 @@ struct UserVariables {
         let columns = variables.flatMap { name, type in
             // HEX() writes its digits in the connection's character set, which may be utf16.
             let hex: String = "CONVERT(HEX(LEFT(CAST(\(name) AS BINARY), \(Self.bytesMax + 1))) USING ascii)"
-            return [type == "VARCHAR" ? hex : name, "CHARSET(\(name))", "COLLATION(\(name))"]
+            // A geometry is listed as a string, and would be copied as one. It allows no arithmetic, so the query then fails.
+            let charset: String = "IF(FALSE, \(name) + 0, CHARSET(\(name)))"
+            return [type == "VARCHAR" ? hex : name, charset, "COLLATION(\(name))"]
         }
         return columns.isEmpty ? nil : "SELECT \(columns.map { "CAST(\($0) AS BINARY)" }.joined(separator: ", ")) LIMIT 1"
     }

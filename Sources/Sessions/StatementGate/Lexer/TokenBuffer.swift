@@ -48,7 +48,9 @@ struct TokenBuffer: Sendable {
 
     /// Whether the tokens at the index are a call of a built-in function with this name.
     func isCall(_ index: Int, of function: String) -> Bool {
-        word(index) == function && isCharacter(index + 1, "(") && (index == 0 || !isCharacter(index - 1, "."))
+        // The server finds a built-in function by a quoted name too, unless the name is a keyword.
+        let called: String = function == "row_count" ? word(index) : name(index)
+        return called == function && isCharacter(index + 1, "(") && (index == 0 || !isCharacter(index - 1, "."))
     }
 
     var indices: Range<Int> { 0..<elements.count }

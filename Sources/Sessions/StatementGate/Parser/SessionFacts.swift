@@ -83,6 +83,9 @@
     package static let takesSnapshot = SessionFacts(rawValue: 1 << 42)
     /// COMMIT RELEASE and ROLLBACK RELEASE, after which a server closes the connection.
     package static let releasesConnection = SessionFacts(rawValue: 1 << 43)
+    /// KILL [CONNECTION], and KILL QUERY.
+    package static let killsConnection: SessionFacts = SessionFacts(rawValue: 1 << 44)
+    package static let killsQuery: SessionFacts = SessionFacts(rawValue: 1 << 45)
 }
 
 /// A statement's effect on the session's transaction.

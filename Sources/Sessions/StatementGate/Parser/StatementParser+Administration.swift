@@ -113,13 +113,18 @@ extension StatementParser {
             start = token.range.upperBound
             try advance()
         }
+        let isQuery: Bool = isAt(.query)
         _ = try accept(anyOf: .query, .connection)
-        result.killArgumentRange = token.kind == .number ? start..<token.range.upperBound : start..<start
+        var afterNumber: StatementParser = self
+        if token.kind == .number { try afterNumber.advance() }
+        let isLiteral: Bool = token.kind == .number && afterNumber.isAtStatementEnd
+        result.killArgumentRange = isLiteral ? start..<token.range.upperBound : start..<start
         var ahead = self
         if try ahead.accept(.connectionID), try ahead.accept("("), try ahead.accept(")"), ahead.isAtStatementEnd {
             self = ahead
             return record(.session)
         }
+        result.sessionFacts.formUnion(isQuery ? .killsQuery : .killsConnection)
         try recordAndScanRest(.serverAdministration)
     }
 }

@@ -102,8 +102,7 @@ extension StatementParser {
                 var statement = try parseStatement(in: text, dynamicSQLMode)
                 let isReading = !statement.sessionFacts.isDisjoint(with: [.readsLastSequenceValue, .readsDiagnostics])
                 statement.dynamicReads = isReading ? EarlierValues(text, statement, mode: dynamicSQLMode) : nil
-                let identifiers: Set<String>? = SessionFunctions.identifiers(in: text, mode: dynamicSQLMode)
-                statement.dynamicStatement = DynamicStatement(text, identifiers: identifiers, killTargetRange: statement.killTargetRange)
+                statement.dynamicStatement = DynamicStatement(text, mode: dynamicSQLMode)
                 return statement
             }
         }

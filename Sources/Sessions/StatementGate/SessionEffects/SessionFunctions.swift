@@ -1,3 +1,5 @@
+import ClusterModel
+
 /// Replaces the functions and tables that would describe a database connection by expressions that describe the client's session.
 package struct SessionFunctions {
     /// A statement that names one of these columns compares `CONNECTION_ID()` with the database's own IDs.
@@ -83,7 +85,7 @@ package struct SessionFunctions {
     }
 
     private func edits(at index: Int, _ tokens: TokenBuffer) -> [Edit] {
-        let word = tokens.word(index)
+        let word = tokens.name(index)
         if tokens.isCall(index, of: word), tokens.isCharacter(index + 2, ")") {
             let call = tokens.nameOffset(index)..<tokens.elements[index + 2].endOffset
             if word == "connection_id", let sessionID { return [Edit(call, "CAST(\(sessionID) AS UNSIGNED)".utf8)] }
@@ -140,8 +142,8 @@ package struct SessionFunctions {
                 || tokens.elements[last - 1].kind == .systemVariable
             guard lacksAlias, changedOffsets.contains(where: range.contains) else { return nil }
             let text = sql[range].drop(while: isWhitespace)
-            guard text.count <= aliasBytesMax, text.allSatisfy({ $0 < 0x80 && $0 != 0 && $0 != UInt8(ascii: "`") }) else { return nil }
-            return Edit(range.upperBound..<range.upperBound, " AS `".utf8 + text + "`".utf8)
+            guard text.count <= aliasBytesMax, text.allSatisfy({ $0 < 0x80 && $0 != 0 }) else { return nil }
+            return Edit(range.upperBound..<range.upperBound, " AS \(Quoting.identifier(String(decoding: text, as: UTF8.self)))".utf8)
         }
     }
 }
